@@ -1,5 +1,5 @@
-/** Drafts: calls of mutators that survive crashes and take effect once. */
-import { afterAll, describe, expect, it } from 'vitest'
+/** Drafts: mutators that hang, withdrawals, and the room that a draft is meant for. */
+import { expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Draft, Mutator, NoNames } from '../../src/api/types.ts'
@@ -7,37 +7,6 @@ import { seededRandom } from '../../src/base/random.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
-import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
-import type * as Runs from './drafts-run.ts'
-import { runDrafts } from './drafts-run.ts'
-import { firstBroken } from './seeds.ts'
-
-const deep = process.env.DEEP === '1'
-const killsMax = 4
-
-afterAll(removeBundles)
-
-describe('drafts of a peer that is killed while it sends them', () => {
-  it('are executed once each, or refused and reported', async () => {
-    let kills = 0
-    for (let seed = 1; seed <= (deep ? 50 : 1); seed++) {
-      const run = await runDrafts(seed, killsMax)
-      expect(run.violations, `seed ${seed}`).toEqual([])
-      kills += run.kills
-    }
-    expect(kills).toBeGreaterThan(deep ? 100 : 3)
-  })
-
-  it('would be refused after their own success without the serial number', async () => {
-    const mutation: Mutation = {
-      file: 'src/drafts/send/executed-watermark.ts',
-      edits: [['return { found,', 'return { found: { serial: 0 },']],
-    }
-    const { runDrafts } = (await import(await bundle('test/simulation/drafts-run.ts', mutation))) as typeof Runs
-    const run = async (seed: number): Promise<readonly string[]> => (await runDrafts(seed, killsMax)).violations
-    expect((await firstBroken(100, run)).what).toContain('taken by me')
-  })
-})
 
 const put: Mutator<string> = async (tx, key) => {
   const count = (await tx.get<number>(key)) ?? 0

@@ -22,6 +22,13 @@ const breaches: readonly Breach[] = [
     edits: [['running = Promise.resolve(', "running = Promise.resolve(draft.mutator.endsWith('update') || "]],
   },
   {
+    promise: 'Screen',
+    fault: 'a committed draft runs again',
+    needs: ['link', 'narrow-line', 'power-failure'],
+    file: 'src/drafts/send/executed-watermark.ts',
+    edits: [['return { found,', 'return { found: { serial: 0 },']],
+  },
+  {
     promise: 'Intent',
     fault: 'a draft goes on after its insert was refused',
     needs: ['chosen ids'],

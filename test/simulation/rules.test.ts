@@ -1,6 +1,7 @@
 /**
  * The rules of live queries and drafts. Each holds in its run, and the same run without the rule
- * breaks it. L4 and D2 have tests of their own: `unit/live/documents.test.ts`, `drafts.test.ts`.
+ * breaks it. L4 and D2 have tests of their own: `unit/live/documents.test.ts` and
+ * `lifetime-mutations.test.ts`.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
