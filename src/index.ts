@@ -27,7 +27,7 @@ export {
 } from './core-ports/methods.ts'
 export { optionsOf } from './core-ports/option-names.ts'
 export { invalid, shown } from './core-ports/options.ts'
-export type { Backend, Core, CoreJoin, SpaceCore } from './core-ports/ports.ts'
+export type { Backend, Core, CoreJoin, ReplicaStore, SpaceCore } from './core-ports/ports.ts'
 export { type Assembly, assemble } from './database/assemble.ts'
 export { loadBackup } from './database/backup/calls.ts'
 export { checkExport, type ExportReport } from './database/backup/check.ts'

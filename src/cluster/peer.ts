@@ -376,7 +376,7 @@ export class Peer {
     else done(new HarmonyError('VALIDATION', 'this peer is in no room: join one first'))
   }
 
-  /** See `Admin.requireLevel`. */
+  /** See `Levels.requireLevel`. */
   requireLevel(level: number, timeoutMs: number, done: Done): void {
     this.ticker.rouse()
     this.administration.levels.begin(level, timeoutMs, done)

@@ -207,5 +207,5 @@ export function implemented<M extends CoreMethod>(
 }
 
 /** Calls a method of the table, with arguments that were made for it. */
-export const invoke = (core: SpaceCore, name: CoreMethod, args: readonly unknown[]): unknown =>
-  Reflect.apply((core as Required<Core>)[name], core, args)
+export const invoke = (core: Partial<Core>, name: CoreMethod, args: readonly unknown[]): unknown =>
+  Reflect.apply(core[name]!, core, args)

@@ -1,5 +1,5 @@
 /**
- * The interface between `database.ts` (keys, values, options, iteration) and a peer, in bytes.
+ * The interface between `database/` (keys, values, options, iteration) and a peer, in bytes.
  * A peer has a `Core`: in the same realm (`peer-core/local-core.ts`), or behind a port
  * (`rpc/`). A guest has only a `Backend`.
  *
@@ -326,7 +326,7 @@ export interface SpaceState {
  */
 export interface CoreContext {
   /** For a space: the core of its database. */
-  database?: Data
+  database?: Backend
   /** Resolves once the last write that waits for a Blob is sent, or has failed (BLOB3). */
   lastDelayedWrite?: Promise<unknown> | undefined
   /** The writes that had to wait, until they have an answer (BLOB4). */
@@ -372,23 +372,8 @@ export interface Source {
   watch(request: CoreWatch): Promise<Cursor>
 }
 
-/** Reads, writes and watches in one space. A guest has these calls, too. */
-export interface Data extends Source {
-  readonly context: CoreContext
-  /** It also has the calls of `SpaceCore`, or for a database those of `Core`. */
-  readonly isPeer?: true
-  /** The clock of the realm that this object is in. */
-  readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'> & {
-    /** Stands still during a transfer to or from a host. Use it through `timeoutClock`. */
-    readonly timeouts?: Pick<Clock, 'now' | 'after'>
-  }
-  /** How many ranges live results may watch. More are joined. Default: 100. */
-  readonly liveRangesMax?: number | undefined
-  /** Whether a watch may leave out a change of this key. Default: it reports all in its ranges. */
-  mayHide?(key: Uint8Array): boolean
-  /** For live results: whether a draft has written this value. */
-  readonly isDrafted?: (value: object) => boolean
-  readonly overlay?: LiveOverlay
+/** Reads that never wait. */
+interface Peeks {
   /**
    * Finds one key without a wait and without a copy: the row is valid until the next call, `null`
    * means absent, and undefined means that `getMany` has to answer. Only cores in the realm of the
@@ -404,6 +389,29 @@ export interface Data extends Source {
   peek(key: Uint8Array): PackedEntries | undefined
   /** Like `peek`, for the first page of a scan. Without it, no page can be read in this way. */
   peekPage?(range: PeekedRange): Omit<CorePage, 'snapshot'> | undefined
+}
+
+/** What live results have to know about their source. */
+interface LiveHints {
+  /** How many ranges live results may watch. More are joined. Default: 100. */
+  readonly liveRangesMax?: number | undefined
+  /** Whether a watch may leave out a change of this key. Default: it reports all in its ranges. */
+  mayHide?(key: Uint8Array): boolean
+  /** For live results: whether a draft has written this value. */
+  readonly isDrafted?: (value: object) => boolean
+  readonly overlay?: LiveOverlay
+}
+
+/** Reads, writes and watches in one space. A guest has these calls, too. */
+export interface Data extends Source, Peeks, LiveHints {
+  readonly context: CoreContext
+  /** It also has the calls of `SpaceCore`, or for a database those of `Core`. */
+  readonly isPeer?: true
+  /** The clock of the realm that this object is in. */
+  readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'> & {
+    /** Stands still during a transfer to or from a host. Use it through `timeoutClock`. */
+    readonly timeouts?: Pick<Clock, 'now' | 'after'>
+  }
   write(request: CoreWrite): Promise<CoreWritten>
   /** The last pushed state. Synchronous in every implementation. */
   statusSnapshot(): StatusSnapshot
@@ -421,12 +429,8 @@ export interface Data extends Source {
   epochs?(): readonly { readonly id: string; readonly first: number }[]
 }
 
-/**
- * One space, as a peer has it: also past versions, prepared transactions and locks. The caller of
- * a lock numbers its transactions across all spaces.
- */
-export interface SpaceCore extends Data {
-  readonly isPeer: true
+/** The earlier states of a space. */
+export interface PastVersions {
   /**
    * Names the state at an earlier version for `getMany` and `scan`. Nothing is retained for it, and
    * the name stays valid until the state is too old (SNAPSHOT_TOO_OLD).
@@ -434,21 +438,15 @@ export interface SpaceCore extends Data {
   at(version: string, timeoutMs: number): Promise<CoreSnapshot>
   /** Rejects with VALIDATION if no past versions are kept. */
   history(request: CoreHistory): Promise<CoreVersions>
+}
+
+/** Transactions that are prepared first, and decided later. */
+export interface Preparing {
   /**
    * Like `write`, but takes effect only when `decide` commits it. `write` has no idempotency key.
    * Also rejects with EXISTS and TOO_LARGE.
    */
   prepare(write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }>
-  /**
-   * Opens a session for a client that outlives this core, and returns its id. Only the core of a
-   * peer has this method and the next.
-   */
-  openSession?(timeoutMs: number): Promise<string>
-  /**
-   * Like `write`, or with `as` like `prepare` in this space alone. All cores of the cluster
-   * together execute a name once, and give the same answer to each repetition.
-   */
-  writeNamed?(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer>
   /**
    * Decides a transaction that any peer prepared. Returns the version of the first decision.
    * Rejects with CONFLICT if the first decision was the opposite, and with VALIDATION if there is
@@ -460,6 +458,24 @@ export interface SpaceCore extends Data {
    * @param withParts Also those that another space decides, if a part of them is here.
    */
   prepared(timeoutMs: number, withParts?: boolean): Promise<readonly CorePrepared[]>
+}
+
+/** Writes that a client may repeat at another core. */
+interface Sessions {
+  /**
+   * Opens a session for a client that outlives this core, and returns its id. Only the core of a
+   * peer has this method and the next.
+   */
+  openSession?(timeoutMs: number): Promise<string>
+  /**
+   * Like `write`, or with `as` like `prepare` in this space alone. All cores of the cluster
+   * together execute a name once, and give the same answer to each repetition.
+   */
+  writeNamed?(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer>
+}
+
+/** The locks of a space. The caller numbers its transactions across all spaces. */
+export interface Locking {
   /**
    * Resolves when all spans are locked. Rejects with DEADLOCK (the transaction has lost all its
    * locks), TIMEOUT, TOO_LARGE, and the errors of `write`.
@@ -469,7 +485,12 @@ export interface SpaceCore extends Data {
   unlock(transaction: number): void
 }
 
-/** The named spaces of a peer, and transactions across them. */
+/** One space, as a peer has it. */
+export interface SpaceCore extends Data, PastVersions, Preparing, Sessions, Locking {
+  readonly isPeer: true
+}
+
+/** The named spaces of a peer. */
 export interface Spaces {
   /** The data of the space with this encoded name, which need not exist yet. */
   space(name: Uint8Array): SpaceCore
@@ -486,6 +507,10 @@ export interface Spaces {
    * 0: there is none. Only the core of a peer has this method.
    */
   spaceId?(name: Uint8Array, timeoutMs: number): Promise<number>
+}
+
+/** Commits and reads that span several spaces. */
+export interface CrossSpace {
   /**
    * Commits all parts of a transaction or nothing. The home decides, also if it has nothing to
    * write. Resolves with the version there, and rejects as `write`.
@@ -500,8 +525,8 @@ export interface Spaces {
   moment(spaces: readonly Uint8Array[] | undefined, timeoutMs: number): Promise<readonly SpaceState[]>
 }
 
-/** The room and the store of a peer. */
-export interface Admin {
+/** How a peer enters and leaves a room. */
+export interface Joining {
   join(options: CoreJoin): Promise<void>
   /** Returns the link of the room, which it founds if the peer is in none. */
   share(options: CoreShare): Promise<string>
@@ -513,7 +538,22 @@ export interface Admin {
    * page's host has lent.
    */
   adopt(remote: string, connection: unknown): Promise<void>
+}
+
+/** Changes of the leader and the voters. */
+export interface Membership {
   transferLeadership(to: string | undefined): Promise<void>
+  /** `id` is the id of a member. */
+  order(order: CoreOrder, id: string): Promise<void>
+  /**
+   * Requires that the caller has confirmed the loss of data. Returns the encoded names of spaces
+   * that this peer had no data of.
+   */
+  recover(): Promise<readonly Uint8Array[]>
+}
+
+/** The witness of a room. */
+export interface Witnessing {
   /**
    * @param waits False: it resolves once the room remembers the wish.
    * @param packs Its log is compressed, unless `levelMax` forbids that.
@@ -521,8 +561,10 @@ export interface Admin {
   setWitness(isWanted: boolean, waits: boolean, packs?: boolean): Promise<void>
   /** What the witness lets the data grow by. Undefined if that is not known. */
   witnessFreeBytes?(): Promise<number | undefined>
-  /** `id` is the id of a member. */
-  order(order: CoreOrder, id: string): Promise<void>
+}
+
+/** The format level of a room. */
+export interface Levels {
   /**
    * Resolves once the room is at this level of `formatLevels`, and raises it if necessary. Call it
    * before a write in that format. The level belongs to the history (`timeline`), so that write
@@ -530,11 +572,10 @@ export interface Admin {
    * @throws VERSION_MISMATCH (it names the peers that are in the way), TIMEOUT, NO_QUORUM
    */
   requireLevel(level: number, timeoutMs: number): Promise<void>
-  /**
-   * Requires that the caller has confirmed the loss of data. Returns the encoded names of spaces
-   * that this peer had no data of.
-   */
-  recover(): Promise<readonly Uint8Array[]>
+}
+
+/** What an operator does to the links and the store of one peer. */
+export interface Maintenance {
   partition(cut: boolean): void
   diagnose(): Promise<Diagnosis>
   compact(): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }>
@@ -556,6 +597,10 @@ export interface Merging {
   ): Promise<readonly Uint8Array[]>
   /** Stores a deletion that the room has refused. */
   mergeConflict(id: string, conflict: MergeBatch): Promise<void>
+}
+
+/** What merges could not add. */
+export interface MergeConflicts {
   /** The next conflicts that are not dismissed. Undefined: there are no more. */
   conflicts(after: Pick<CoreConflicts, 'id' | 'next'> | undefined): Promise<CoreConflicts | undefined>
   dismissConflict(name: string): Promise<void>
@@ -590,7 +635,7 @@ export interface HostCalls {
 }
 
 /** The merge of a peer, whose device keeps the data and sends them to its host. */
-export interface HostedMerging<Work = unknown> extends Pick<Merging, 'merge' | 'conflicts' | 'dismissConflict'> {
+export interface HostedMerging<Work = unknown> extends Pick<Merging, 'merge'>, MergeConflicts {
   /** Adds all that is left, and ends the merge. @throws The errors of a transaction. */
   addOwn(work: Work): Promise<void>
 }
@@ -625,8 +670,14 @@ export interface LiveOverlay {
   retire(upTo?: number): boolean
 }
 
-/** The core of a peer. Its `SpaceCore` is that of the database itself. */
-export interface Core extends Backend, SpaceCore, Spaces, Admin, Merging {
+/** The store in which a member of a host keeps its replica, and its own data before a merge. */
+export interface ReplicaStore extends Backend, Spaces, CrossSpace {}
+
+/**
+ * All ports of a peer. Its `SpaceCore` is that of the database itself. Only code that implements,
+ * opens or serves a whole core names this type. Other code names the ports that it uses.
+ */
+export interface Core extends Backend, SpaceCore, Spaces, CrossSpace, Joining, Membership, Witnessing, Levels, Maintenance, Merging, MergeConflicts {
   readonly isPeer: true
   /** The same data, for calls that must not keep the process running. Only in Node. */
   readonly background?: Backend

@@ -3,7 +3,7 @@
 import { spaceRows } from '../raft-group/space-rows.ts'
 import { keysOf } from './entries.ts'
 import { asPeer } from './peers-only.ts'
-import type { Backend, CoreReadOptions, CoreSnapshot, Data } from './ports.ts'
+import type { Backend, CoreReadOptions, CoreSnapshot, CrossSpace, Data, Spaces } from './ports.ts'
 
 export interface SavedState {
   /** Encoded. Empty: the database itself, or the only space that is exported. */
@@ -28,7 +28,7 @@ export async function takeStates(
   try {
     const names = await spaceNames(whole, { ...read, snapshot: main.snapshot.name })
     if (names.length === 0) return taken
-    const member = asPeer(whole, 'export data')
+    const member = asPeer<Spaces & CrossSpace>(whole, 'export data')
     if (read.consistency === 'linearizable') {
       const states = await member.moment(undefined, read.timeoutMs)
       releaseStates(taken)
@@ -55,10 +55,10 @@ export function releaseStates(states: readonly SavedState[]): void {
 }
 
 /**
- * The encoded names of all spaces, in order. Unlike `Core.spaces`, this can read any state, also
+ * The encoded names of all spaces, in order. Unlike `Spaces.spaces`, this can read any state, also
  * without a quorum.
  */
-export async function spaceNames(core: Backend, read: CoreReadOptions): Promise<readonly Uint8Array[]> {
+export async function spaceNames(core: Data, read: CoreReadOptions): Promise<readonly Uint8Array[]> {
   const { entries } = await core.scan({
     ...read,
     ...spaceRows,

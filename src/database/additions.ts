@@ -8,7 +8,7 @@ import { EntryReader, type PackedEntries } from '../core-ports/entries.ts'
 import { invalid, readDefaults, shown } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
 import { isPeer } from '../core-ports/peers-only.ts'
-import type { CoreOp, CoreWrite, CoreWritten, Data } from '../core-ports/ports.ts'
+import type { CoreOp, CoreWrite, CoreWritten, Data, PastVersions } from '../core-ports/ports.ts'
 import {
   type Addition,
   bigintBitsMax,
@@ -124,7 +124,7 @@ async function storedSum(core: Data, key: Uint8Array, version: string): Promise<
   }
   try {
     const present = await numberIn(undefined)
-    const past = present === undefined && isPeer(core) ? await core.at(version, pastMs) : undefined
+    const past = present === undefined && isPeer<PastVersions>(core) ? await core.at(version, pastMs) : undefined
     return past === undefined ? present : await numberIn(past.name)
   } catch (error) {
     // The addition is committed, so its call must not fail.

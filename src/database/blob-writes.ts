@@ -53,7 +53,7 @@ export function writeInOrder(core: Data, request: CoreWrite, after?: Promise<unk
   return inOrder(core, request.ops, request.timeoutMs, send, after)
 }
 
-/** @throws INVALID_VALUE, TIMEOUT, the errors of `Admin.requireLevel`, and those of `send`. */
+/** @throws INVALID_VALUE, TIMEOUT, the errors of `Levels.requireLevel`, and those of `send`. */
 export function inOrder<T>(
   core: Data,
   ops: Ops,

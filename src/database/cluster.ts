@@ -25,7 +25,7 @@ import { formerOf } from '../core-ports/link.ts'
 import { linkNames, optionsOf } from '../core-ports/option-names.ts'
 import { invalid, oneOf, shown } from '../core-ports/options.ts'
 import { asPeer, forbiddenToGuests } from '../core-ports/peers-only.ts'
-import type { Admin, Backend, CoreOrder, StatusSnapshot } from '../core-ports/ports.ts'
+import type { Backend, CoreOrder, Data, Joining, Maintenance, Membership, StatusSnapshot, Witnessing } from '../core-ports/ports.ts'
 import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'
@@ -52,7 +52,7 @@ export class ClusterFacade implements Cluster {
   /** @throws VALIDATION, TOO_LARGE (for a link), CLOSED, and the errors of the storage. */
   async share(options?: ShareOptions): Promise<string> {
     this.assertOpen()
-    const core = asPeer(this.core, 'share the database')
+    const core = asPeer<Data & Joining & Witnessing>(this.core, 'share the database')
     const isNew = core.statusSnapshot().cluster.room === undefined
     const link = await core.share(coreShare(options, this.addressOf))
     if (options?.witness !== true) return link
@@ -68,7 +68,7 @@ export class ClusterFacade implements Cluster {
   /** @throws As `share`. Without `force` also NO_QUORUM, ROOM_CONFLICT and VERSION_MISMATCH. */
   async move(options?: MoveOptions): Promise<string> {
     this.assertOpen()
-    return asPeer(this.core, 'move the room').move(coreMove(options, this.addressOf))
+    return asPeer<Joining>(this.core, 'move the room').move(coreMove(options, this.addressOf))
   }
 
   /** @throws VALIDATION, FORBIDDEN, QUOTA, VERSION_MISMATCH, TIMEOUT, NO_QUORUM, CLOSED. */
@@ -113,7 +113,7 @@ export class ClusterFacade implements Cluster {
    */
   async leave(): Promise<void> {
     this.assertOpen()
-    await asPeer(this.core, 'leave a room').leave()
+    await asPeer<Joining>(this.core, 'leave a room').leave()
   }
 
   /**
@@ -130,7 +130,7 @@ export class ClusterFacade implements Cluster {
     this.assertOpen()
     if (!isId128(id))
       throw invalid(`a peer's id has 32 hexadecimal digits (see cluster.status().self), not ${shown(id)}`)
-    await asPeer(this.core, 'connect to peers').adopt(id, connection)
+    await asPeer<Joining>(this.core, 'connect to peers').adopt(id, connection)
   }
 
   /** The health of the cluster and this peer's role, as far as this peer knows. @throws CLOSED. */
@@ -148,7 +148,7 @@ export class ClusterFacade implements Cluster {
   /** @throws FORBIDDEN (a guest), CLOSED. */
   async diagnose(): Promise<Diagnosis> {
     this.assertOpen()
-    return asPeer(this.core, 'diagnose the links of a room').diagnose()
+    return asPeer<Maintenance>(this.core, 'diagnose the links of a room').diagnose()
   }
 
   /**
@@ -213,8 +213,8 @@ export class ClusterFacade implements Cluster {
     await this.order(oneOf(voters, ['servers', 'everyone'], 'voters'), this.status().self)
   }
 
-  private get admin(): Admin {
-    return asPeer(this.core, 'administer the room')
+  private get admin(): Membership & Witnessing & Maintenance {
+    return asPeer<Membership & Witnessing & Maintenance>(this.core, 'administer the room')
   }
 
   private async order(order: CoreOrder, id: string): Promise<void> {

@@ -177,7 +177,7 @@ export interface TransactionAccess {
   lookAt(from: Uint8Array, to: Uint8Array, limit: number): Promise<PackedEntries>
   /** @throws READ_ONLY, or the error that ended the transaction. */
   assertWritable(): void
-  /** Call it before a write in a format above level 1. @throws As `Admin.requireLevel`. */
+  /** Call it before a write in a format above level 1. @throws As `Levels.requireLevel`. */
   requireLevel(level: number): Promise<void>
   /** @throws TOO_LARGE, without writing any of them. */
   write(changes: readonly OwnChange[], additions?: readonly Addition[]): void

@@ -23,7 +23,7 @@ import { keyText } from '../base/key-map.ts'
 import { callNames, optionsOf } from '../core-ports/option-names.ts'
 import { invalid, signalOf, timeoutOf } from '../core-ports/options.ts'
 import { asPeer, isPeer } from '../core-ports/peers-only.ts'
-import type { Backend } from '../core-ports/ports.ts'
+import type { Backend, Joining, Maintenance, Spaces } from '../core-ports/ports.ts'
 import { quorumLoss } from '../core-ports/quorum-loss.ts'
 import { unlessAborted } from './abort.ts'
 import { untilDelayedWritesEnd } from './blob-writes.ts'
@@ -204,7 +204,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     this.assertOpen()
     const given = optionsOf(options, callNames)
     const signal = signalOf(given)
-    const names = await unlessAborted(asPeer(this.core, 'list spaces').spaces(timeoutOf(given)), signal, false)
+    const names = await unlessAborted(asPeer<Spaces>(this.core, 'list spaces').spaces(timeoutOf(given)), signal, false)
     return names.map(name => this.spaceOf(name))
   }
 
@@ -216,7 +216,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
 
   private spaceOf(name: Uint8Array): Space {
     const { numbers, layers, liveRegistries, named } = this
-    const core = asPeer(this.core, 'use spaces')
+    const core = asPeer<Backend & Spaces>(this.core, 'use spaces')
     const text = keyText(name)
     const space =
       named.get(text) ?? new CoreSpace({ core, name, numbers, layers, liveRegistries, ended: () => this.ended() })
@@ -243,7 +243,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
    */
   async compact(): Promise<{ bytesBefore: number; bytesAfter: number }> {
     this.assertOpen()
-    const { bytesBefore, bytesAfter } = await asPeer(this.core, 'compact the data').compact()
+    const { bytesBefore, bytesAfter } = await asPeer<Maintenance>(this.core, 'compact the data').compact()
     return { bytesBefore, bytesAfter }
   }
 
@@ -276,7 +276,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
       const close = (): Promise<void> =>
         (isKept ? untilDelayedWritesEnd(core) : undefined)?.then(() => core.close()) ?? core.close()
       // A peer that cannot leave closes all the same.
-      const closeCore = (): Promise<void> => (leave && isPeer(core) ? core.leave().then(close, close) : close())
+      const closeCore = (): Promise<void> => (leave && isPeer<Joining>(core) ? core.leave().then(close, close) : close())
       const before = [
         this.ownPresence?.close(),
         this.runner?.stop(),

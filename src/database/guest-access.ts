@@ -13,7 +13,7 @@ import { decodeLink } from '../core-ports/link.ts'
 import { optionsOf } from '../core-ports/option-names.ts'
 import { invalid, readDefaults, record, shown, timeoutMsDefault } from '../core-ports/options.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
-import type { Backend, Data } from '../core-ports/ports.ts'
+import type { Backend, Data, Joining } from '../core-ports/ports.ts'
 import { loadPart } from './load-part.ts'
 
 const idLengthMax = 512
@@ -49,7 +49,7 @@ const newName = (core: Backend): string =>
 
 /** @throws VALIDATION */
 export async function inviteGuest(core: Backend, given: GuestInvitation): Promise<string> {
-  const member = asPeer(core, 'invite guests')
+  const member = asPeer<Joining>(core, 'invite guests')
   const known = core.context.room
   const { room: name } = core.statusSnapshot().cluster
   // The peer may have returned to the room of its link, or another tab may have joined.

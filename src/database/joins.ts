@@ -8,7 +8,7 @@ import { pairForms } from '../base/text-forms.ts'
 import { coreJoin, type GivenJoin, isByLink } from '../core-ports/join-options.ts'
 import { aborted, signalOf, timeoutOf } from '../core-ports/options.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
-import type { Admin, Backend, CoreJoin } from '../core-ports/ports.ts'
+import type { Backend, CoreJoin, Joining } from '../core-ports/ports.ts'
 
 const leaveAgainMs = 50
 
@@ -33,10 +33,10 @@ export class Joins {
     if (this.leaving !== undefined) await this.leaving
     // Only now, because it may have fired meanwhile.
     const signal = signalOf(options)
-    const admin = asPeer(this.core, 'join a room')
+    const peer = asPeer<Joining>(this.core, 'join a room')
     await this.bounded(
-      admin,
-      this.joinInAnyForm(admin, timeoutMs === undefined ? request : { ...request, timeoutMs }),
+      peer,
+      this.joinInAnyForm(peer, timeoutMs === undefined ? request : { ...request, timeoutMs }),
       signal,
       timeoutMs,
     )
@@ -46,12 +46,12 @@ export class Joins {
    * Peers of earlier builds accept only the Unicode form that they were given, so a refusal of
    * one form is no refusal of the secret.
    */
-  private async joinInAnyForm(admin: Admin, request: CoreJoin): Promise<void> {
+  private async joinInAnyForm(peer: Joining, request: CoreJoin): Promise<void> {
     // A link has the form that a peer was given.
     const forms = pairForms(request.room, request.secret).slice(0, request.link === undefined ? undefined : 1)
     for (const [i, [room, secret]] of forms.entries()) {
       try {
-        await admin.join({ ...request, room, secret })
+        await peer.join({ ...request, room, secret })
         this.core.context.room = { room, secret }
         return
       } catch (error) {
@@ -62,7 +62,7 @@ export class Joins {
 
   /** Settles like `joining`, or leaves the room when the time is over or the signal fires. */
   private bounded(
-    admin: Admin,
+    peer: Joining,
     joining: Promise<void>,
     signal: AbortSignalLike | undefined,
     timeoutMs?: number,
@@ -71,7 +71,7 @@ export class Joins {
     return new Promise((resolve, reject) => {
       const stop = (error: HarmonyError): void => {
         settle()
-        this.leaving = this.giveUp(admin, joining)
+        this.leaving = this.giveUp(peer, joining)
         reject(error)
       }
       const onAbort = (): void => stop(aborted(signal!, false))
@@ -90,16 +90,16 @@ export class Joins {
   }
 
   /** Leaves again until the join has ended: it may not have reached the core yet. */
-  private async giveUp(admin: Admin, joining: Promise<void>): Promise<void> {
+  private async giveUp(peer: Joining, joining: Promise<void>): Promise<void> {
     let over = false
     const ended = joining
-      .then(() => admin.leave())
+      .then(() => peer.leave())
       .catch(() => {})
       .finally(() => {
         over = true
       })
     while (!over) {
-      await admin.leave().catch(() => {})
+      await peer.leave().catch(() => {})
       await Promise.race([ended, new Promise<void>(resolve => void this.core.clock.after(leaveAgainMs, resolve))])
     }
   }

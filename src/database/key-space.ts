@@ -57,16 +57,7 @@ import {
 } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
-import type {
-  Backend,
-  CoreOp,
-  CoreReadOptions,
-  CoreScan,
-  CoreSnapshot,
-  CoreWrite,
-  CoreWritten,
-  Data,
-} from '../core-ports/ports.ts'
+import type { Backend, CoreOp, CoreReadOptions, CoreScan, CoreSnapshot, CoreWrite, CoreWritten, Data, PastVersions } from '../core-ports/ports.ts'
 import type { Addition, Integer } from '../raft-group/additions/addition.ts'
 import { headBytes } from '../raft-group/versioned.ts'
 import { unlessAborted } from './abort.ts'
@@ -318,7 +309,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    */
   async at(version: string): Promise<LiveState> {
     this.assertOpen()
-    return this.stateOf(await asPeer(this.core, 'read past versions').at(version, timeoutMsDefault))
+    return this.stateOf(await asPeer<PastVersions>(this.core, 'read past versions').at(version, timeoutMsDefault))
   }
 
   private stateFor(read: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {

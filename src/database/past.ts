@@ -5,7 +5,7 @@ import { encodeKey } from '../core-ports/encoding/key.ts'
 import { EntryReader } from '../core-ports/entries.ts'
 import { aborted } from '../core-ports/options.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
-import type { CoreVersions, Data } from '../core-ports/ports.ts'
+import type { CoreVersions, Data, PastVersions } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 import { decodeEntry, type EntriesReader } from './reader.ts'
 
@@ -18,7 +18,7 @@ export async function* changesOf<V>(
   const { read, signal } = reader.reading(options)
   const { maxStalenessMs, timeoutMs } = read
   const encoded = encodeKey(key)
-  const member = asPeer(core, 'read past versions')
+  const member = asPeer<PastVersions>(core, 'read past versions')
   let { consistency } = read
   let before: string | undefined
   for (let done = false; !done; ) {

@@ -10,7 +10,7 @@ import type {
 import { decideNames, optionsOf, prepareNames } from '../core-ports/option-names.ts'
 import { idOf, invalid, shown, signalOf, timeoutOf } from '../core-ports/options.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
-import type { CorePrepare, Data } from '../core-ports/ports.ts'
+import type { CorePrepare, Data, Preparing } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 
 const holdMsDefault = 60_000
@@ -42,7 +42,7 @@ export class PreparedFacade implements PreparedTransactions {
     const given = optionsOf(options, decideNames)
     const timeoutMs = timeoutOf(given)
     const signal = signalOf(given)
-    const core = asPeer(this.core, 'list prepared transactions')
+    const core = asPeer<Preparing>(this.core, 'list prepared transactions')
     const found = await unlessAborted(core.prepared(timeoutMs), signal, false)
     return found.map(({ id, keys, preparedAtMs, holdMs }) => ({ id, keys, preparedAtMs, holdMs }))
   }
@@ -70,7 +70,7 @@ export class PreparedFacade implements PreparedTransactions {
     const given = optionsOf(options, decideNames)
     const request = { id: idOf(id), commit, timeoutMs: timeoutOf(given) }
     const signal = signalOf(given)
-    const core = asPeer(this.core, 'decide prepared transactions')
+    const core = asPeer<Preparing>(this.core, 'decide prepared transactions')
     return (await unlessAborted(core.decide(request), signal, true)).version
   }
 }

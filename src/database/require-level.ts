@@ -1,14 +1,17 @@
 /** Raises the level of a room before a write in a newer format (`base/levels.ts`). */
-import type { Admin, Core, Data } from '../core-ports/ports.ts'
+import type { Data, Levels } from '../core-ports/ports.ts'
+import { assert } from '../base/assert.ts'
 
-/** As `Admin.requireLevel`. */
-export type RequireLevel = Admin['requireLevel']
+/** As `Levels.requireLevel`. */
+export type RequireLevel = Levels['requireLevel']
 
 /**
  * Does nothing for guests, whose host raises the level, and for previews, which store nothing.
  * @param database The core of the database itself, not that of a space.
- * @throws As `Admin.requireLevel`.
+ * @throws As `Levels.requireLevel`.
  */
-export async function requireLevelIn(database: Data, level: number, timeoutMs: number): Promise<void> {
-  if (level > 1 && database.isPeer) await (database as Core).requireLevel(level, timeoutMs)
+export async function requireLevelIn(database: Data & Partial<Levels>, level: number, timeoutMs: number): Promise<void> {
+  if (level <= 1 || !database.isPeer) return
+  assert(database.requireLevel !== undefined, 'a space has no level of its own')
+  await database.requireLevel(level, timeoutMs)
 }

@@ -7,7 +7,7 @@ import { encodeKey, partsOf } from '../core-ports/encoding/key.ts'
 import { spaceNameBytesMax } from '../core-ports/limits.ts'
 import { callNames, optionsOf } from '../core-ports/option-names.ts'
 import { signalOf, timeoutOf } from '../core-ports/options.ts'
-import type { Core, SpaceCore } from '../core-ports/ports.ts'
+import type { Backend, Data, Spaces } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 import { inOrder } from './blob-writes.ts'
 import { CoreKeySpace } from './key-space.ts'
@@ -27,7 +27,7 @@ export function encodeSpaceName(name: Key): Uint8Array {
 }
 
 export interface SpaceOptions {
-  readonly core: Core
+  readonly core: Backend & Spaces
   /** Encoded. */
   readonly name: Uint8Array
   readonly numbers: TransactionNumbers
@@ -37,7 +37,7 @@ export interface SpaceOptions {
   readonly ended: () => HarmonyError | undefined
 }
 
-export class CoreSpace extends CoreKeySpace<SpaceCore> implements Space {
+export class CoreSpace extends CoreKeySpace<Data> implements Space {
   /** The parts of its name. */
   readonly name: readonly KeyPart[]
   private readonly options: SpaceOptions

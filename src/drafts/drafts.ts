@@ -11,7 +11,7 @@ import { randomBytes } from '../base/random.ts'
 import { filled } from '../core-ports/encoding/blobs.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import { endsWithin } from '../core-ports/pause.ts'
-import type { Backend, Core } from '../core-ports/ports.ts'
+import type { Backend } from '../core-ports/ports.ts'
 import { hasPassed } from '../core-ports/serial-gaps.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { outsideCore } from '../database/callbacks.ts'
@@ -179,7 +179,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       saveDefaults: call => this.saveDefaults(call),
       onForeseen: () => this.tell(),
       // Transactions use nothing else of a core.
-      over: state => createDatabase(state as Core, undefined, { collections: previewed, isPreview: true }),
+      over: state => createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(core, collections?.draftTargets(), this.previewHost)
     for (const draft of stored) this.index(this.callOf(draft, false))

@@ -7,7 +7,7 @@ import { type HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { readDefaults } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
 import { pause } from '../core-ports/pause.ts'
-import type { Core } from '../core-ports/ports.ts'
+import type { CrossSpace, Data, Spaces } from '../core-ports/ports.ts'
 import { Replacement } from '../core-ports/replacement/replacement.ts'
 import { decodeHead, type Head, headRow, isCommitted } from '../core-ports/replacement/rows.ts'
 
@@ -22,7 +22,7 @@ const joinWaitMs = 10_000
 const retryPolicy = { minMs: 500, maxMs: 30_000 } as const
 
 export interface AbandonedImportHost {
-  readonly core: Core
+  readonly core: Data & Spaces & CrossSpace
   /** Undefined while this peer cannot write, and once it is closed. */
   role(): 'alone' | 'leader' | 'follower' | undefined
   report(error: HarmonyError): void

@@ -95,7 +95,7 @@ export class StatusFeed {
     })
   }
 
-  /** @param isPatient See `Core.subscribe`. */
+  /** @param isPatient See `Backend.subscribe`. */
   subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient: boolean): () => void {
     if (this.due !== undefined) this.push()
     const listeners = isPatient ? this.patient : this.listeners

@@ -60,7 +60,7 @@ export interface OpeningOptions {
 
 export interface ConnectOptions extends OpeningOptions {
   /** The clock of this realm. */
-  readonly clock: Core['clock']
+  readonly clock: Data['clock']
   /**
    * Reports that the other side is gone for good (the worker died), if the port itself does not.
    * Called once, before anything is sent. `lost` may be called at any time, and repeatedly. Calls
@@ -137,7 +137,7 @@ export async function connectCore(port: RpcPort, options: ConnectOptions): Promi
 
 /** What answers the calls of a client's `Core`. */
 export interface Remote {
-  readonly clock: Core['clock']
+  readonly clock: Data['clock']
   readonly feed: Feed
   call(space: SpaceName, method: MethodName, args: readonly unknown[]): unknown
   watch(space: SpaceName, request: CoreWatch): Promise<Cursor>

@@ -76,7 +76,7 @@ interface Parked {
 export class ReconnectingClient {
   /** Usable once the first `attach` has resolved. */
   readonly core: Core
-  private readonly hostClock: Core['clock']
+  private readonly hostClock: Data['clock']
   /** The time in which this tab was frozen counts against no call. */
   private readonly clock: AwakeClock
   private readonly feed = new Feed()
@@ -99,7 +99,7 @@ export class ReconnectingClient {
   private lastAnswered = 0
   private cancelSweep: Cancel | undefined
 
-  constructor(clock: Core['clock']) {
+  constructor(clock: Data['clock']) {
     this.hostClock = clock
     this.clock = new AwakeClock(clock)
     this.state = { type: 'connecting', sinceMs: this.clock.now(), why: noHolder, opening: undefined }

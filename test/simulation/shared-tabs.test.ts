@@ -377,7 +377,7 @@ describe('the room', () => {
     const [holder, db] = dbs
     await run(others[0]!.put('k', 'of the room'))
     await run(db.put('k', 'of this browser'))
-    await run(joinOnOpen(spaceRefOf(holder).core as Core, { ...room, bootstrap: false }, false))
+    await run(joinOnOpen(spaceRefOf(holder).database, { ...room, bootstrap: false }, false))
     await cluster.advance(5000)
     expect(db.cluster.status().room).toBeUndefined()
     await run(db.cluster.join({ ...room, onConflict: 'discard-local' }))
@@ -389,7 +389,7 @@ describe('the room', () => {
     const [holder, db] = dbs
     await run(others[0]!.put('k', 'of the room'))
     await run(db.put('own', 'of this browser'))
-    await run(joinOnOpen(spaceRefOf(holder).core as Core, { ...room, bootstrap: false }, false))
+    await run(joinOnOpen(spaceRefOf(holder).database, { ...room, bootstrap: false }, false))
     await cluster.advance(5000)
     browser.store.diskFull = true
     expect(await failure(db.put('large', 'x'.repeat(500_000)))).toBeInstanceOf(HarmonyError)

@@ -4,6 +4,7 @@
  * reason.
  */
 import { posix } from 'node:path'
+import ts from 'typescript'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
@@ -342,6 +343,39 @@ export function raftMeetsStorage(tree: Tree): Violation[] {
     if (raft !== undefined && storage !== undefined) {
       found.push({ path, line: raft.line, message: 'raft and storage meet only in raft-group/ and peer-files/' })
     }
+  }
+  return found
+}
+
+/** The files that need all ports of a peer. */
+const takesWholeCore = [
+  // They define it, and hand out its ports.
+  /^src\/(index|core-ports\/(methods|peers-only))\.ts$/,
+  // They implement it.
+  /^src\/(peer-core\/local-core|host\/room-core)\.ts$/,
+  // They carry its calls to another thread, tab or process.
+  /^(src\/rpc|platform\/node\/control)\//,
+  /^(platform\/browser\/(page\/shared-tab|tabs\/holder)|tools\/runs\/workloads\/tabs\/browser)\.ts$/,
+  // They open one, for a database and for the clients of RPC.
+  /^(src\/host\/(awake-room|ports)|platform\/node\/open|tools\/(cli\/target|runs\/lifetime\/open))\.ts$/,
+]
+
+/** A consumer names the ports that it uses, so that its signature shows what it can do. */
+export function wholeCores(tree: Tree): Violation[] {
+  const found: Violation[] = []
+  for (const { path, text, code } of tree.values()) {
+    if (code === undefined || path.startsWith('test/') || !/\bCore\b/.test(text)) continue
+    const mayName = takesWholeCore.some(files => files.test(path))
+    const visit = (node: ts.Node): void => {
+      const isImport = ts.isImportSpecifier(node) && (node.propertyName ?? node.name).text === 'Core'
+      const isCast = ts.isAsExpression(node) && node.type.getText(code) === 'Core'
+      if (isCast || (isImport && !mayName)) {
+        const line = code.getLineAndCharacterOfPosition(node.getStart(code)).line + 1
+        found.push({ path, line, message: 'name the ports that this code uses (core-ports/ports.ts), not Core' })
+      }
+      ts.forEachChild(node, visit)
+    }
+    visit(code)
   }
   return found
 }

@@ -64,6 +64,19 @@ const rules: readonly Rule[] = [
     ],
   },
   {
+    title: 'consumers take ports, not the whole core',
+    check: wholeCores,
+    samples: [
+      {
+        files: {
+          'src/database/a.ts': `import type { Data } from 'a'\nimport type { Core as All } from 'a'`,
+          'src/rpc/b.ts': `import type { Core } from 'a'\nconst core = data as Core`,
+        },
+        breaks: ['src/database/a.ts:2', 'src/rpc/b.ts:2'],
+      },
+    ],
+  },
+  {
     title: 'layers import only lower layers',
     check: tree => importDirection(tree),
     samples: [

@@ -7,7 +7,7 @@ import { cacheBytesOf, nodeClock, nodeRandom, nodeWebAssembly } from '../../plat
 import { KeepAlive } from '../../platform/node/keep-alive.ts'
 import { openNodeCore } from '../../platform/node/open.ts'
 import {
-  type Core,
+  type Backend,
   createDatabase,
   jsonOf,
   type KeyPart,
@@ -67,7 +67,7 @@ interface State {
   readonly lastIndex: number
 }
 
-function stateOf(core: Core): State {
+function stateOf(core: Backend): State {
   const { cluster, members } = core.statusSnapshot()
   const voters = members.filter(({ role }) => role === 'voter').map(({ id }) => id)
   const { clusterId, self, commitIndex, lastIndex } = cluster

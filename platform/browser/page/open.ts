@@ -26,7 +26,7 @@ import type {
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { shareDecodedBlobs } from '../../../src/core-ports/encoding/blobs.ts'
 import type { GivenJoin } from '../../../src/core-ports/join-options.ts'
-import type { Backend, Core } from '../../../src/core-ports/ports.ts'
+import type { Backend } from '../../../src/core-ports/ports.ts'
 import { type Assembly, assemble } from '../../../src/database/assemble.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
 import { type CoreDatabase, deletionWarning } from '../../../src/database/core-database.ts'
@@ -297,7 +297,7 @@ function assembleInPage(call: OpenCall, core: Backend, { runsPeer, ...assembly }
  */
 function draftsStep(
   { options: { name, mutators, offline, encryptionKey }, opening, tell }: OpenCall,
-  core: Core,
+  core: Backend,
   cluster: GivenJoin | undefined,
   slot: number | undefined,
   isShared: boolean,
@@ -313,7 +313,7 @@ function draftsStep(
   }
 }
 
-function timersStep(call: OpenCall, core: Core, handleRank: (() => number) | undefined): Assembly['openTimers'] {
+function timersStep(call: OpenCall, core: Backend, handleRank: (() => number) | undefined): Assembly['openTimers'] {
   const { options, opening, tell } = call
   if (!hasTimerCode(options)) return undefined
   return async db => {
@@ -344,7 +344,7 @@ const pageLeft = (): HarmonyError =>
 
 /** Once per document. */
 let hasWarned = false
-function warnIfEmpty(name: string, core: Core): void {
+function warnIfEmpty(name: string, core: Backend): void {
   const { cluster, status } = core.statusSnapshot()
   if (hasWarned || cluster.health !== 'solo' || status.storage.keys > 0 || status.spaces.length > 0) return
   hasWarned = true
@@ -354,7 +354,7 @@ function warnIfEmpty(name: string, core: Core): void {
 }
 
 /** For the deadlines and pauses of transactions, whose functions run on the page. */
-const pageClock: Core['clock'] = {
+const pageClock: Backend['clock'] = {
   wall: () => Date.now(),
   now: () => performance.now(),
   after(delayMs, run) {

@@ -2,7 +2,7 @@
 import { openDB } from 'idb'
 import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { databaseClosed, type HarmonyError } from '../../../src/base/errors.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
+import type { ReplicaStore } from '../../../src/core-ports/ports.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { isForApp, Replica, type ReplicaHost } from '../../../src/sync/replica/replica.ts'
 import { replicaNoteName } from '../tabs/names.ts'
@@ -31,7 +31,7 @@ export async function openReplicaStore(options: ReplicaStoreOptions, host: Repli
     .catch(error => Promise.reject(typed(error)))
 }
 
-async function shared(options: ReplicaStoreOptions): Promise<Core> {
+async function shared(options: ReplicaStoreOptions): Promise<ReplicaStore> {
   if (options.storageFailure !== undefined) throw options.storageFailure
   options.opening.step(forOthers)
   await shown()
@@ -41,7 +41,7 @@ async function shared(options: ReplicaStoreOptions): Promise<Core> {
   return tab.core
 }
 
-async function inMemory({ request, worker, opening, clock, tell }: SharedTabOptions): Promise<Core> {
+async function inMemory({ request, worker, opening, clock, tell }: SharedTabOptions): Promise<ReplicaStore> {
   opening.step(forScripts)
   const { core, reports } = await (worker === false
     ? (await loadOnPage(opening))(request)

@@ -8,7 +8,7 @@ import type { DatabaseEvent } from '../../../src/api/types.ts'
 import { databaseClosed, type ErrorCode, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { OutdatedError } from '../../../src/base/levels.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import type { Core } from '../../../src/core-ports/ports.ts'
+import type { Core, Data } from '../../../src/core-ports/ports.ts'
 import { protocolVersion } from '../../../src/rpc/protocol.ts'
 import { ReconnectingClient } from '../../../src/rpc/reconnect.ts'
 import { linkToHolder } from '../tabs/client-link.ts'
@@ -39,7 +39,7 @@ export interface SharedTabOptions {
   readonly request: CoreRequest
   readonly worker: WorkerChoice | false
   readonly early?: EarlyWorker
-  readonly clock: Core['clock']
+  readonly clock: Data['clock']
   /** The call of `open`. The tab ends with it. */
   readonly opening: Opening
   readonly tell: ((event: DatabaseEvent) => void) | undefined

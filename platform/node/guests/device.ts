@@ -4,7 +4,7 @@
  */
 
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { Core, DatabaseEvent } from '../../../src/index.ts'
+import type { ReplicaStore, DatabaseEvent } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
 import type { Replica, ReplicaHost } from '../../../src/sync/replica/replica.ts'
@@ -19,7 +19,7 @@ export interface NodeDeviceOptions {
   readonly onConflict: Device['onConflict']
   readonly encrypt: (directory: Directory) => Directory
   readonly onEvent: ((event: DatabaseEvent) => void) | undefined
-  readonly openCore: (onEvent: (event: DatabaseEvent) => void) => Promise<Core>
+  readonly openCore: (onEvent: (event: DatabaseEvent) => void) => Promise<ReplicaStore>
 }
 
 export class NodeDevice implements Device {

@@ -17,7 +17,7 @@ import {
 import { encodeWatermark, type Watermark, watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
-import type { Core } from '../../core-ports/ports.ts'
+import type { Data, MergeConflicts, Merging } from '../../core-ports/ports.ts'
 import { type TimerRow, timerIdOf } from '../../core-ports/timer-rows.ts'
 import type { DeclaredCollection } from '../../database/collection-layer.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -29,7 +29,7 @@ import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, ti
 
 export interface Adding {
   readonly db: Database
-  readonly core: Core
+  readonly core: Data & Merging
   /** Of the file. */
   readonly id: string
   readonly declared: readonly DeclaredCollection[]
@@ -125,7 +125,7 @@ function rejectedBy(error: unknown, batch: PlacedBatch, outcomes: readonly Outco
 
 /** @param item One with a refusal. */
 export function conflictOf(
-  core: Pick<Core, 'dismissConflict'>,
+  core: MergeConflicts,
   batch: MergeBatch,
   { key, value, refusal }: Item,
 ): MergeConflict {

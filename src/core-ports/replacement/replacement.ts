@@ -21,7 +21,7 @@ import { EntryReader } from '../entries.ts'
 import { readDefaults, transferMs } from '../options.ts'
 import { onlyOf } from '../own-row.ts'
 import { pause } from '../pause.ts'
-import type { Core, CoreOp, Data, SpaceCore } from '../ports.ts'
+import type { CoreOp, CrossSpace, Data, Spaces } from '../ports.ts'
 import { spaceNames } from '../space-snapshots.ts'
 import { withoutOlderBlocks } from './blocks.ts'
 import { decodeHead, decodePart, encodeHead, type Head, headRow, type Part, partRows, rowsOfPart } from './rows.ts'
@@ -38,11 +38,11 @@ export class Replacement {
   /** As it was last read or written here. */
   head: Head | undefined
   at: Timestamp = timestamp(0)
-  private readonly core: Core
+  private readonly core: Data & Spaces & CrossSpace
   private readonly timeline: string | undefined
   private deletedAtOnce = 5_000
 
-  constructor(core: Core, timeline: string | undefined) {
+  constructor(core: Data & Spaces & CrossSpace, timeline: string | undefined) {
     this.core = core
     this.timeline = timeline
   }
@@ -158,7 +158,7 @@ export class Replacement {
     await this.write(next < head.parts ? { ...head, next } : undefined, chunks.map(deletionOf), data)
   }
 
-  private spaceOf(name: Uint8Array): SpaceCore {
+  private spaceOf(name: Uint8Array): Data {
     return name.length === 0 ? this.core : this.core.space(name)
   }
 }

@@ -7,10 +7,10 @@ import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types
 import { exportNames, importNames, optionsOf } from '../../core-ports/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core-ports/options.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
-import type { Backend, Core, Data } from '../../core-ports/ports.ts'
+import type { Backend, Data } from '../../core-ports/ports.ts'
 import { partOf } from '../load-part.ts'
 import type { ReadFallback } from '../reader.ts'
-import type { Importing } from './importing.ts'
+import type { Importing, ImportingDatabase } from './importing.ts'
 import { streamOf } from './stream-of.ts'
 
 const formats = ['binary', 'jsonl'] as const
@@ -52,9 +52,9 @@ export async function importInto(
   stream: unknown,
   options: ImportOptions | undefined,
 ): Promise<void> {
-  const core = asPeer(target.core, 'import data')
-  const whole = target.whole && asPeer(target.whole, 'import data')
-  const database = whole ?? (core.context.database as Core)
+  const core = asPeer<Importing['core']>(target.core, 'import data')
+  const whole = target.whole && asPeer<ImportingDatabase>(target.whole, 'import data')
+  const database = whole ?? asPeer<ImportingDatabase>(core.context.database!, 'import data')
   const given = optionsOf(options, importNames)
   const replace = flag(given.replace, 'replace')
   const { onProgress } = given

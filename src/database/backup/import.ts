@@ -28,7 +28,7 @@ import {
 } from '../../core-ports/backup-rows.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults, transferMs } from '../../core-ports/options.ts'
-import type { Core, CoreOp, SpaceCore } from '../../core-ports/ports.ts'
+import type { CoreOp, Data } from '../../core-ports/ports.ts'
 import { withoutOlderBlocks } from '../../core-ports/replacement/blocks.ts'
 import { deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../../core-ports/replacement/replacement.ts'
 import { spaceNames } from '../../core-ports/space-snapshots.ts'
@@ -175,7 +175,7 @@ interface Row {
 }
 
 interface Target {
-  readonly core: SpaceCore
+  readonly core: Data
   row: Row | undefined
   /** Version of the row; 0 if there is none. */
   at: Timestamp
@@ -271,7 +271,7 @@ class Import {
     const known = this.targets.get(text)
     if (known !== undefined) return known
     const { core, whole } = this.importing
-    const of = name.length === 0 ? core : (whole as Core).space(name)
+    const of = name.length === 0 ? core : whole!.space(name)
     const made = readRow(of).then(found => ({ core: of, ...found }))
     this.targets.set(text, made)
     return made
@@ -347,7 +347,7 @@ const otherFile = (): HarmonyError =>
 const isSame = (a: Row | undefined, b: Row | undefined): boolean =>
   a?.position === b?.position && a?.mark === b?.mark && a?.clearing === b?.clearing
 
-async function readRow(core: SpaceCore): Promise<Pick<Target, 'row' | 'at'>> {
+async function readRow(core: Data): Promise<Pick<Target, 'row' | 'at'>> {
   const entries = new EntryReader(await core.getMany([importRow], readDefaults))
   entries.next()
   if (!entries.present) return { row: undefined, at: timestamp(0) }

@@ -1,18 +1,20 @@
 /** What one call of `import` works on: its destination, its options, and its platform. */
 import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
-import type { Core, SpaceCore } from '../../core-ports/ports.ts'
+import type { CrossSpace, Data, Preparing, Spaces, Witnessing } from '../../core-ports/ports.ts'
 import type { RequireLevel } from '../require-level.ts'
 import type { Destination } from './check.ts'
 import type { OpenSpool } from './spool.ts'
 
+export type ImportingDatabase = Data & Spaces & CrossSpace & Witnessing
+
 export interface Importing {
-  readonly core: SpaceCore
+  readonly core: Data & Preparing
   /** The encoded name of `core`; empty for the database itself. */
   readonly space: Uint8Array
-  readonly database: Core
+  readonly database: ImportingDatabase
   /** The database, if the file may have several spaces. */
-  readonly whole: Core | undefined
+  readonly whole: ImportingDatabase | undefined
   /**
    * That of the data when `import` was called. If the peer gives them up to join a room, what is
    * there must neither be deleted nor mixed with the file. Undefined: that of the first answer,

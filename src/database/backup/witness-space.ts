@@ -4,7 +4,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { replacedRanges } from '../../core-ports/backup-rows.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
-import type { Core } from '../../core-ports/ports.ts'
+import type { Data, Witnessing } from '../../core-ports/ports.ts'
 import { partRows } from '../../core-ports/replacement/rows.ts'
 import { rowOverheadBytes } from './check.ts'
 import { pagesIn } from './export.ts'
@@ -13,7 +13,7 @@ import { pagesIn } from './export.ts'
 const marginOf = (bytes: number): number => 2048 + Math.ceil(bytes / 64)
 
 /** Counts the present data and the staged file as free. @throws QUOTA */
-export async function assertWitnessSpace(core: Core, peakBytes: number): Promise<void> {
+export async function assertWitnessSpace(core: Data & Witnessing, peakBytes: number): Promise<void> {
   if (core.statusSnapshot().cluster.witness === undefined) return
   const needed = peakBytes + marginOf(peakBytes)
   // This read waits until the device has heard from the witness.

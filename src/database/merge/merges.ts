@@ -10,7 +10,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { readOptions } from '../../core-ports/options.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
-import type { Backend, HostedMerging, StatusSnapshot } from '../../core-ports/ports.ts'
+import type { Backend, Data, HostedMerging, MergeConflicts, Merging, StatusSnapshot } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
@@ -43,7 +43,7 @@ export class Merges {
   constructor(db: Database, core: Backend, layers: LayersAbove) {
     this.db = db
     this.core = core
-    this.staging = core.merging ?? asPeer(core, 'merge data')
+    this.staging = core.merging ?? asPeer<Merging & MergeConflicts>(core, 'merge data')
     this.layers = layers
     const look = (statusSnapshot: StatusSnapshot): void => {
       if (this.state !== 'idle' || !this.isDue(statusSnapshot)) return
@@ -178,7 +178,7 @@ export class Merges {
       for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
         if (core.merging !== undefined)
           await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
-        else await (await loadMerge()).addBatch({ db, core: asPeer(core, 'merge data'), id, declared })
+        else await (await loadMerge()).addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared })
         onProgress()
       }
     }

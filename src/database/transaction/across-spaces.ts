@@ -5,7 +5,7 @@
  * - With writes, every space validates what was read there (`cluster/spaces/settlement.ts`).
  * - Without writes, each space is asked, after the last read, whether everything that was read is
  *   still current. So there was one moment at which all of it was. Where others write all the time
- *   there is no such moment, so the next attempt makes one (`Core.moment`) and reads that.
+ *   there is no such moment, so the next attempt makes one (`CrossSpace.moment`) and reads that.
  *
  * At the level `snapshot` everything that was read is checked, too: a snapshot of several spaces
  * cannot be taken. At `read-committed` nothing is.
@@ -16,7 +16,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
-import type { CorePart, CorePrepare, CoreWrite, Data } from '../../core-ports/ports.ts'
+import type { CorePart, CorePrepare, CoreWrite, CrossSpace, Data, Preparing } from '../../core-ports/ports.ts'
 import { hasChanges } from '../../raft-group/additions/addition.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { unlessAborted } from '../abort.ts'
@@ -62,7 +62,7 @@ export async function commitAcross(
   const [first] = touched as [CorePart]
   if (touched.length > 1 || (first !== own && idempotencyKey !== undefined))
     return inOrder(database, opsOf(touched), timeoutMs, ({ timeoutMs }) =>
-      asPeer(database, 'use spaces').commitAcross({ home: own, others: parts, idempotencyKey, timeoutMs }),
+      asPeer<CrossSpace>(database, 'use spaces').commitAcross({ home: own, others: parts, idempotencyKey, timeoutMs }),
     )
   const { core } = (first === own ? home : others[all.indexOf(first)]!).ref
   const committed = await writeInOrder(core, { ...first, idempotencyKey, timeoutMs })
@@ -81,7 +81,7 @@ export async function assertOneMoment(
   // One space alone showed one state, unless a newer one has replaced it.
   const isOneState = read.length < 2 && !done.some(({ reads }) => reads.isRenewed)
   if (isOneState || isolation === 'read-committed' || done.every(({ reads }) => reads.isOfMoment)) return
-  if (await asPeer(done[0]!.ref.database, 'use spaces').areCurrent(read, timeoutMs)) return
+  if (await asPeer<CrossSpace>(done[0]!.ref.database, 'use spaces').areCurrent(read, timeoutMs)) return
   const message = 'data that was read in several spaces has changed meanwhile; read it again'
   throw new HarmonyError('CONFLICT', message, { retryable: true })
 }
@@ -108,7 +108,7 @@ export async function prepareAcross(
 }
 
 export function prepareInOrder(core: Data, write: CoreWrite, as: CorePrepare): Promise<{ readonly id: string }> {
-  const member = asPeer(core, 'prepare transactions')
+  const member = asPeer<Preparing>(core, 'prepare transactions')
   return inOrder(core, opsOf([write, ...(as.others ?? [])]), write.timeoutMs, ({ timeoutMs, lineage: timeline }) =>
     member.prepare({ ...write, timeoutMs, lineage: write.lineage ?? timeline }, as),
   )
@@ -116,7 +116,7 @@ export function prepareInOrder(core: Data, write: CoreWrite, as: CorePrepare): P
 
 const opsOf = (parts: readonly Pick<CorePart, 'ops'>[]): CorePart['ops'] => parts.flatMap(({ ops }) => ops)
 
-/** States of these spaces at one moment. @throws ABORTED, and as `Core.moment`. */
+/** States of these spaces at one moment. @throws ABORTED, and as `CrossSpace.moment`. */
 export async function momentOf(
   refs: readonly SpaceRef[],
   deadlineMs: number,
@@ -138,7 +138,7 @@ export async function momentOf(
 async function takeMoment(refs: readonly SpaceRef[], deadlineMs: number): Promise<readonly SpaceSnapshot[]> {
   const [{ database }] = refs as [SpaceRef]
   const names = refs.flatMap(({ name }) => (name === '' ? [] : keyOfText(name)))
-  const found = await asPeer(database, 'use spaces').moment(names, Math.max(1, deadlineMs - database.clock.now()))
+  const found = await asPeer<CrossSpace>(database, 'use spaces').moment(names, Math.max(1, deadlineMs - database.clock.now()))
   return found.flatMap(({ space, state }) => {
     const ref = refs.find(({ name }) => name === (space === undefined ? '' : keyText(space)))
     if (ref !== undefined) return { ref, state }

@@ -6,7 +6,7 @@
  */
 
 import { asPeer } from '../../core-ports/peers-only.ts'
-import type { Data, SpaceCore } from '../../core-ports/ports.ts'
+import type { Data, Locking } from '../../core-ports/ports.ts'
 import type { DeadlockPolicy, LockMode } from '../../locks/lock-kinds.ts'
 import { covers, isEmpty, isOneKey, type Span } from '../../locks/spans.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'
@@ -18,7 +18,7 @@ export class OwnLocks {
   private readonly policy: DeadlockPolicy
   private readonly owner: Pick<ReadingTransaction, 'end'>
   /** The first one is that of the first lock. */
-  private readonly spaces: SpaceCore[] = []
+  private readonly spaces: Locking[] = []
   private entering: Promise<void> = Promise.resolve()
 
   constructor(transaction: number, policy: DeadlockPolicy, startOrder: number, owner: Pick<ReadingTransaction, 'end'>) {
@@ -34,16 +34,16 @@ export class OwnLocks {
   }
 
   /** Called before the first lock in a space. */
-  enter(space: SpaceCore, timeoutMs: number): Promise<void> {
+  enter(space: Locking, timeoutMs: number): Promise<void> {
     this.spaces.push(space)
-    const [first] = this.spaces as [SpaceCore]
+    const [first] = this.spaces as [Locking]
     // The answer also brings the start order. A first lock may still be waited for.
     if (this.spaces.length === 2) this.entering = this.request(first, [], 'shared', timeoutMs)
     return this.entering
   }
 
-  /** @throws As `Data.lock`, or the error that ended the transaction. */
-  async request(core: SpaceCore, spans: readonly Span[], mode: LockMode, timeoutMs: number): Promise<void> {
+  /** @throws As `Locking.lock`, or the error that ended the transaction. */
+  async request(core: Locking, spans: readonly Span[], mode: LockMode, timeoutMs: number): Promise<void> {
     const { transaction, policy, startOrder, owner } = this
     // Nothing would release a lock that is taken after the end.
     if (owner.end !== undefined) throw owner.end
@@ -78,9 +78,9 @@ export class SpaceLocks {
     return spans.filter(span => !isEmpty(span) && !this.has(span, mode))
   }
 
-  /** @throws As `Data.lock`. */
+  /** @throws As `Locking.lock`. */
   async lock(spans: readonly Span[], mode: LockMode, timeoutMs: number): Promise<void> {
-    const core = asPeer(this.core, 'lock')
+    const core = asPeer<Locking>(this.core, 'lock')
     this.entering ??= this.all.enter(core, timeoutMs)
     await this.entering
     await this.all.request(core, spans, mode, timeoutMs)

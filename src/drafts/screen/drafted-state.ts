@@ -10,17 +10,7 @@ import { KeyMap, keyText } from '../../base/key-map.ts'
 import { isCacheMiss } from '../../core-ports/cache-miss.ts'
 import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
-import type {
-  Core,
-  CoreContext,
-  CoreOp,
-  CorePage,
-  CoreReadOptions,
-  CoreScan,
-  CoreSnapshot,
-  CoreWrite,
-  Data,
-} from '../../core-ports/ports.ts'
+import type { CoreContext, CoreOp, CorePage, CoreReadOptions, CoreScan, CoreSnapshot, CoreWrite, Data, Levels, Locking } from '../../core-ports/ports.ts'
 import { opsOfAdditions } from '../../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
 import { OwnWrites } from '../../database/transaction/own-writes.ts'
@@ -28,19 +18,16 @@ import { byKey } from '../../raft-group/additions/addition.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
-export type TransactionCore = Pick<
-  Core,
+export type TransactionCore = Locking & Levels & Pick<
+  Data,
   | 'context'
   | 'isPeer'
-  | 'requireLevel'
   | 'clock'
   | 'getMany'
   | 'scan'
   | 'snapshot'
   | 'release'
   | 'write'
-  | 'lock'
-  | 'unlock'
   | 'statusSnapshot'
 >
 

@@ -32,7 +32,7 @@ import { type Divergence, isShared } from '../../core-ports/merge-branch.ts'
 import { watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { formerPages, type OwnState, ownBatches, prefixIn } from '../../core-ports/own-batches.ts'
-import type { Core, CoreMerge, CoreReadOptions } from '../../core-ports/ports.ts'
+import type { Backend, CoreMerge, CoreReadOptions, Preparing, Spaces } from '../../core-ports/ports.ts'
 import { releaseStates, takeStates } from '../../core-ports/space-snapshots.ts'
 import { mergeNumberOf } from '../../peer-files/files.ts'
 import { randomId } from '../../peer-files/store.ts'
@@ -44,7 +44,7 @@ import { branchOf, divergenceOf, unknownTo } from './provenance.ts'
 import { type Contents, StagingFile } from './staging-file.ts'
 
 export interface StagingHost {
-  readonly core: Core
+  readonly core: Backend & Preparing & Spaces
   readonly life: Life
   readonly gate: WriteGate
   readonly directory: Directory
@@ -421,7 +421,7 @@ async function* all(
 }
 
 /** A prepared transaction has promised to commit, and could not do so in another cluster. */
-async function assertAllDecided(core: Core): Promise<void> {
+async function assertAllDecided(core: Preparing & Spaces): Promise<void> {
   const { timeoutMs } = readDefaults
   for (const space of [core, ...(await core.spaces(timeoutMs)).map(name => core.space(name))]) {
     const [first] = await space.prepared(timeoutMs)

@@ -4,9 +4,9 @@ import { timestamp } from '../../base/ids.ts'
 import { decodeIds, encodeIds } from '../../cluster/lockout.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
-import type { Core } from '../../core-ports/ports.ts'
+import type { Data, Spaces } from '../../core-ports/ports.ts'
 
-export type Rows = Pick<Core, 'getMany' | 'write' | 'spaces' | 'space'>
+export type Rows = Pick<Data & Spaces, 'getMany' | 'write' | 'spaces' | 'space'>
 
 const attemptsMax = 20
 

@@ -3,7 +3,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { keysOf } from '../../core-ports/entries.ts'
 import { timeoutMsDefault } from '../../core-ports/options.ts'
-import type { Core, CoreOp } from '../../core-ports/ports.ts'
+import type { CoreOp, Data, Spaces } from '../../core-ports/ports.ts'
 import { scheduledRows } from '../../core-ports/timer-rows.ts'
 import { replicatedRanges } from '../protocol/replicated-rows.ts'
 import { mergeRow, writeRow } from './own-rows.ts'
@@ -18,7 +18,7 @@ const ownRanges = [...replicatedRanges, scheduledRows]
  * Resolves when the store has no data of its own, or has noted that they are to be merged.
  * @throws ROOM_CONFLICT, and as a write.
  */
-export async function settleOwnData(local: Core, onConflict: OnConflict = 'fail'): Promise<void> {
+export async function settleOwnData(local: Data & Spaces, onConflict: OnConflict = 'fail'): Promise<void> {
   assertAlone(local)
   const spaces = await local.spaces(timeoutMsDefault)
   const pages = await Promise.all(ownRanges.map(range => local.scan(keysIn(range, 1))))
@@ -33,7 +33,7 @@ export async function settleOwnData(local: Core, onConflict: OnConflict = 'fail'
 }
 
 /** Also ends a merge. */
-export async function discardOwnData(local: Core): Promise<void> {
+export async function discardOwnData(local: Data & Spaces): Promise<void> {
   const spaces = await local.spaces(timeoutMsDefault)
   for (const space of spaces) await local.dropSpace(space, timeoutMsDefault)
   for (const range of ownRanges) {
@@ -48,7 +48,7 @@ export async function discardOwnData(local: Core): Promise<void> {
 }
 
 /** The other peers of its room would get each change of this store. @throws ROOM_CONFLICT, QUOTA */
-function assertAlone(local: Core): void {
+function assertAlone(local: Data): void {
   const { cluster, members } = local.statusSnapshot()
   const hasNoOthers = cluster.room === undefined && members.length <= 1
   if (hasNoOthers && cluster.health === 'solo') return

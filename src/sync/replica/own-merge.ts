@@ -29,7 +29,7 @@ import { readDefaults, timeoutMsDefault } from '../../core-ports/options.ts'
 import { type OwnState, ownBatches, prefixOfRows } from '../../core-ports/own-batches.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
 import { pause } from '../../core-ports/pause.ts'
-import type { Backend, Core, CoreOp } from '../../core-ports/ports.ts'
+import type { Backend, CoreOp, ReplicaStore } from '../../core-ports/ports.ts'
 import { releaseStates, type SavedState, takeStates } from '../../core-ports/space-snapshots.ts'
 import { timerIdOf } from '../../core-ports/timer-rows.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
@@ -53,7 +53,7 @@ const noTimers: Refusal = { code: 'FORBIDDEN', message: 'members with a login sc
 
 export interface OwnMergeHost extends MergeWork {
   /** The store of the device. */
-  readonly local: Core
+  readonly local: ReplicaStore
   readonly stored: StoredReplica
   /** Below `db`. */
   readonly core: Backend

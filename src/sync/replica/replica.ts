@@ -6,7 +6,7 @@
 import type { DatabaseEvent } from '../../api/types.ts'
 import { type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { follow } from '../../core-ports/follow.ts'
-import type { Backend, Core, CoreConflicts } from '../../core-ports/ports.ts'
+import type { Backend, CoreConflicts, ReplicaStore } from '../../core-ports/ports.ts'
 import { partOf } from '../../database/load-part.ts'
 import type { MergeWork } from '../../database/merge/hosted.ts'
 import type { Cancel } from '../../platform.ts'
@@ -37,7 +37,7 @@ export interface ReplicaHost extends FollowerHost {
 
 export class Replica {
   /** The core of the store. It is closed with the replica. */
-  readonly local: Core
+  readonly local: ReplicaStore
   readonly stored: StoredReplica
   readonly transfers: Transfers
   /** For whom this database uses the replica. It is set once. */
@@ -53,7 +53,7 @@ export class Replica {
   private isClosed = false
   private unfollow: Cancel | undefined
 
-  private constructor(local: Core, host: ReplicaHost) {
+  private constructor(local: ReplicaStore, host: ReplicaHost) {
     this.local = local
     this.host = host
     this.stored = new StoredReplica(local, () => this.changed())
@@ -64,7 +64,7 @@ export class Replica {
   }
 
   /** Closes the store if it fails. @throws The errors of the store. */
-  static async open(local: Core, host: ReplicaHost): Promise<Replica> {
+  static async open(local: ReplicaStore, host: ReplicaHost): Promise<Replica> {
     const replica = new Replica(local, host)
     await Promise.all([replica.stored.refresh(), replica.lookAtMerge('unchecked')]).catch(async error => {
       await local.close().catch(() => {})

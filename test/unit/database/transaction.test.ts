@@ -143,7 +143,7 @@ describe('the state of a transaction', () => {
           return core.getMany(...asked)
         },
       }
-      const tx = await createDatabase(Object.create(core, { getMany }) as Core).begin()
+      const tx = await createDatabase(Object.create(core, { getMany })).begin()
       await tx.get('a')
       await db.put('b', 1)
       isLost = true
@@ -166,7 +166,7 @@ describe('the state of a transaction', () => {
           throw new HarmonyError('SNAPSHOT_TOO_OLD', 'it lacks a commit')
         },
       }
-      const tx = await createDatabase(Object.create(core, { getMany }) as Core).begin()
+      const tx = await createDatabase(Object.create(core, { getMany })).begin()
       written = db.put('b', 2).then(() => {})
       const reading = ['a', 'b', 'c', 'd'].map(key => tx.get(key))
       expect(await Promise.all(reading)).toEqual([1, 2, undefined, undefined])
