@@ -28,18 +28,17 @@ export {
 export { optionsOf } from './core-ports/option-names.ts'
 export { invalid, shown } from './core-ports/options.ts'
 export type { Backend, Core, CoreJoin, ReplicaStore, SpaceCore } from './core-ports/ports.ts'
-export { type Assembly, assemble } from './database/assemble.ts'
-export { loadBackup } from './database/backup/calls.ts'
-export { checkExport, type ExportReport } from './database/backup/check.ts'
-export { SeenKeys } from './database/backup/seen-keys.ts'
+export { type Assembly, assemble } from './assembly/assemble.ts'
+export { loadTransfers } from './assembly/transfers.ts'
+export { checkExport, type ExportReport } from './backup/check.ts'
+export { SeenKeys } from './backup/seen-keys.ts'
 export { outsideCore } from './database/callbacks.ts'
 export type { CollectionLayer, DeclaredCollection } from './database/collection-layer.ts'
 export { closeDeleted, deletionWarning } from './database/core-database.ts'
-export { createDatabase } from './database/database.ts'
+export { createDatabase } from './assembly/create-database.ts'
 export { signedInvitation } from './database/guest-access.ts'
 export { joinOnOpen, roomOfDrafts } from './database/joins.ts'
 export type { LayersAbove } from './database/layers-above.ts'
-export { loadMerge } from './database/merge/merges.ts'
 export {
   deleteOptions,
   hasTimerCode,

@@ -178,7 +178,7 @@ function assembleIn(
 }
 
 async function openEncryptedSpool(encryption: Encryption) {
-  const { encryptedSpool } = await import('../../src/database/backup/encrypted-spool.ts')
+  const { encryptedSpool } = await import('../../src/backup/encrypted-spool.ts')
   return encryptedSpool(openFileSpool, encryption)()
 }
 

@@ -35,8 +35,7 @@ import {
   historyBytesOf,
   type JoinOptions,
   type LocalCore,
-  loadBackup,
-  loadMerge,
+  loadTransfers,
   loadPresence,
   type NoNames,
   type OpenOptions,
@@ -53,7 +52,7 @@ import type { SimulatedProcess } from './process.ts'
 import { World } from './world.ts'
 
 // To load a file takes real time, while `run` lets virtual time pass.
-await Promise.all([loadBackup(), loadMerge(), loadPresence()])
+await Promise.all([loadTransfers(), loadPresence()])
 
 export interface ClusterOptions {
   readonly network?: Partial<NetworkOptions>

@@ -342,7 +342,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   /** @throws VALIDATION, ABORTED, CLOSED. The stream fails with the errors of `scan`. */
   export(options?: ExportOptions): ExportStream {
     this.assertOpen()
-    return exportFrom(this.core, this.whole, options, this.fallback)
+    return exportFrom(this.layers.transfers, this.core, this.whole, options, this.fallback)
   }
 
   /**
@@ -354,9 +354,10 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   async import(file: ImportSource, options?: ImportOptions): Promise<void> {
     this.assertOpen()
     const { core, whole } = this
-    const { spool } = this.layers
+    const { spool, transfers } = this.layers
     const declared = this.layers.declared ?? this.layers.collections?.declared ?? []
     await importInto(
+      transfers,
       {
         core,
         whole,

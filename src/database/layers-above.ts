@@ -6,8 +6,10 @@ import type { OpenSpool } from './backup/spool.ts'
 import type { CollectionLayer, DeclaredCollection } from './collection-layer.ts'
 import type { StartLive } from './live-query-registry.ts'
 import type { ReadFallback } from './reader.ts'
+import type { TransferLayer } from './transfers.ts'
 
 export interface LayersAbove<C = unknown> {
+  readonly transfers: TransferLayer
   /** If the database was opened with collections. */
   readonly collections?: CollectionLayer<C> | undefined
   /** For a tool: the collections of the app that uses the data. An import is checked with them. */

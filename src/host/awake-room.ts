@@ -32,6 +32,7 @@ import { RoomCore, RoomDatabase } from './room-core.ts'
 import type { RoomLimits } from './types.ts'
 import { outdatedSchema, type UsedVersions } from './used-versions.ts'
 import { WriteLimits } from './write-limits.ts'
+import { transfers } from '../assembly/transfers.ts'
 
 export interface RoomHost {
   readonly platform: HostPlatform
@@ -131,6 +132,7 @@ export class HostedRoom implements AwakeRoom {
     this.database = new RoomDatabase(this.core, undefined, {
       collections: collections && collectionLayer(collections, onEvent),
       live: createLivePage,
+      transfers,
       warn: message => this.warn(message),
       random: host.platform.random,
       ...(host.platform.spool && { spool: host.platform.spool }),

@@ -1,6 +1,6 @@
 /** The database's rules over a real peer in this realm, alone and in memory. */
 import { nodeClock } from '../../platform/node/host.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { connectCore } from '../../src/rpc/client.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'
 import { exposeCore } from '../../src/rpc/service.ts'

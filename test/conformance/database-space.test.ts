@@ -1,7 +1,7 @@
 /** A space keeps every rule of the database: over a real peer, in this realm and behind a port. */
 import { nodeClock } from '../../platform/node/host.ts'
 import type { Database } from '../../src/api/types.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { connectCore } from '../../src/rpc/client.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'
 import { exposeCore } from '../../src/rpc/service.ts'

@@ -1,4 +1,4 @@
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { connectCore } from '../../src/rpc/client.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'
 import { exposeCore } from '../../src/rpc/service.ts'

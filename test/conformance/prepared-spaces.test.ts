@@ -4,7 +4,7 @@
  */
 import { nodeClock } from '../../platform/node/host.ts'
 import type { Database, OpenTransaction, TransactionOptions } from '../../src/api/types.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { connectCore } from '../../src/rpc/client.ts'
 import type { RpcPort } from '../../src/rpc/protocol.ts'
 import { exposeCore } from '../../src/rpc/service.ts'

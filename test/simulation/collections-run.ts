@@ -20,7 +20,7 @@ import { EntryReader } from '../../src/core-ports/entries.ts'
 import { readDefaults } from '../../src/core-ports/options.ts'
 import type { Cursor, SpaceCore } from '../../src/core-ports/ports.ts'
 import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 
 const fields = { id: z.number(), mail: z.string().optional(), done: z.boolean(), seat: z.number() }
 const key = 'id'

@@ -6,7 +6,7 @@ import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../platfor
 import type { CollectionDefinitions, Database, NoNames } from '../../src/api/types.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
 import { makeIdentity } from '../../src/mesh/identity.ts'

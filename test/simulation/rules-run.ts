@@ -10,7 +10,7 @@ import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/
 import type { Mutator } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
 import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
 import { encodeArgument } from '../../src/drafts/record/arguments.ts'

@@ -4,7 +4,7 @@ import { coreOf, type SimulatedCluster, type SimulatedPeer, simulate } from '../
 import type { Database } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
-import { createDatabase } from '../../src/database/database.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { RoomGuests } from '../../src/host/room-guests.ts'
 import { graceMs, silentTicks, tickMs } from '../../src/presence/limits.ts'
 import { encodeTabRequest, noBytes } from '../../src/presence/wire.ts'

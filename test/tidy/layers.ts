@@ -8,7 +8,7 @@ import ts from 'typescript'
 import { isRelative, type Tree, type Violation } from './tree.ts'
 
 type Area =
-  | `src/${'base' | 'platform.ts' | 'raft' | 'two-phase-commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'raft-group' | 'peer-files' | 'witness' | 'cluster' | 'api' | 'core-ports' | 'peer-core' | 'database' | 'collections' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
+  | `src/${'base' | 'platform.ts' | 'raft' | 'two-phase-commit' | 'storage' | 'mesh' | 'locks' | 'presence' | 'raft-group' | 'peer-files' | 'witness' | 'cluster' | 'api' | 'core-ports' | 'peer-core' | 'database' | 'collections' | 'backup' | 'assembly' | 'live' | 'rpc' | 'drafts' | 'timers' | 'sync' | 'host' | 'index.ts'}`
   | 'platform/network'
   | 'tools/checkers'
   | 'platform/memory'
@@ -55,6 +55,8 @@ const layers = [
   'src/cluster',
   ...database,
   'src/collections',
+  'src/backup',
+  'src/assembly',
   'src/live',
   'src/rpc',
   'src/drafts',
@@ -81,9 +83,11 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   'src/peer-core': [...peer, 'src/cluster', 'src/api', 'src/core-ports'],
   'src/database': [...peer, 'src/cluster', 'src/api', 'src/core-ports'],
   'src/collections': [...peer, 'src/cluster', ...database],
+  'src/backup': [...ports, 'src/raft-group', ...database, 'src/collections'],
+  'src/assembly': [...database, 'src/collections', 'src/backup'],
   'src/live': [...peer, 'src/cluster', ...database],
   'src/rpc': [...peer, 'src/cluster', ...database],
-  'src/drafts': [...ports, 'src/raft-group', ...database, 'src/live'],
+  'src/drafts': [...ports, 'src/raft-group', ...database, 'src/assembly', 'src/live'],
   'src/timers': [...ports, ...database],
   // Guests are clients of the database: nothing that they send reaches consensus or members.
   'src/sync': [
@@ -204,7 +208,7 @@ const opensLayers =
   /^platform\/(node\/(open|guests\/[\w-]+)|simulation\/(cluster|witness)|browser\/worker\/open-core)\.ts$/
 const layerEntries = [
   'src/database/encryption.ts',
-  'src/database/backup/encrypted-spool.ts',
+  'src/backup/encrypted-spool.ts',
   'src/collections/layer.ts',
   'src/collections/inference/loaded.ts',
   'src/collections/inference/migrated-write.ts',
@@ -229,7 +233,7 @@ const layerEntries = [
  * The page's entries import from these folders directly, because `index.ts` would load the whole
  * core with the page.
  */
-const pageMayImport = /^src\/(api|core-ports|database|collections|live|rpc|drafts|timers|sync)\//
+const pageMayImport = /^src\/(api|core-ports|database|collections|assembly|live|rpc|drafts|timers|sync)\//
 const pageEntries = /^platform\/browser\/(page\/[\w-]+|tabs\/(client-link|holder|notices))\.ts$/
 
 /** A signalling server runs the service of a witness. */
@@ -249,7 +253,7 @@ const exceptions: readonly Exception[] = [
   },
   {
     from: 'tools/cli/stored-collections.ts',
-    to: /^src\/(api|collections|core-ports|database)\//,
+    to: /^src\/(api|assembly|collections|core-ports|database)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',
   },
   ...['destination', 'fit'].map(name => ({
@@ -257,21 +261,6 @@ const exceptions: readonly Exception[] = [
     to: /^src\/collections\/(format\/(layout|values)|schema\/validation)\.ts$/,
     why: 'an import runs schemas as a write does; the file is loaded only for documents',
   })),
-  {
-    from: 'src/database/backup/text.ts',
-    to: /^src\/collections\/transfer\/text\.ts$/,
-    why: 'exports as text have documents; both are loaded only when a database is exported or imported',
-  },
-  {
-    from: 'src/database/merge/merges.ts',
-    to: /^src\/collections\/transfer\/merge\.ts$/,
-    why: 'a merge adds documents, also to a database without collections; the file is loaded only then',
-  },
-  {
-    from: 'src/database/backup/check.ts',
-    to: /^src\/collections\/transfer\/saved-rows\.ts$/,
-    why: 'an import checks the documents of a file; both are loaded only then',
-  },
   {
     from: 'platform/browser/page/start-core.ts',
     to: /^platform\/browser\/worker\/open-core\.ts$/,

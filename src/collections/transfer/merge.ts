@@ -26,14 +26,7 @@ import { storedFields } from '../format/stored-document.ts'
 import { finishBranch, repeatDeletions, withSpace } from './deletions.ts'
 import { assertSameRoom, type ForkedMerge, noteRefusals } from './forked-merge.ts'
 import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, timeoutMs } from './items.ts'
-
-export interface Adding {
-  readonly db: Database
-  readonly core: Data & Merging
-  /** Of the file. */
-  readonly id: string
-  readonly declared: readonly DeclaredCollection[]
-}
+import type { Adding } from '../../database/transfers.ts'
 
 /**
  * Adds the next batch, or ends the merge.

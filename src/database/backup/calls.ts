@@ -8,23 +8,20 @@ import { exportNames, importNames, optionsOf } from '../../core-ports/option-nam
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core-ports/options.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Backend, Data } from '../../core-ports/ports.ts'
-import { partOf } from '../load-part.ts'
 import type { ReadFallback } from '../reader.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
 import { streamOf } from './stream-of.ts'
+import type { TransferLayer } from '../transfers.ts'
 
 const formats = ['binary', 'jsonl'] as const
-const loadExport = partOf(() => import('./export.ts'), 'chunksOfExport')
-const loadImport = partOf(() => import('./import.ts'), 'importFrom')
 
-/** For platforms in which a call cannot wait for a file. */
-export const loadBackup = (): Promise<unknown> => Promise.all([loadExport(), loadImport()])
 
 /**
  * @param whole The database, if all its spaces are exported.
  * @throws VALIDATION, ABORTED, CLOSED.
  */
 export function exportFrom(
+  transfers: TransferLayer,
   core: Data,
   whole: Backend | undefined,
   options: ExportOptions | undefined,
@@ -38,13 +35,14 @@ export function exportFrom(
   // The state is that of the call, even if the rest has to be loaded first.
   const taking = core.snapshot({ ...read, isWhole: true })
   const open = async () => {
-    const [snapshot, { chunksOfExport }] = await Promise.all([taking, loadExport()])
+    const [snapshot, { chunksOfExport }] = await Promise.all([taking, transfers.loadExport()])
     return chunksOfExport({ core, whole, snapshot, read, format, signal })
   }
   return streamOf(open()) as ExportStream
 }
 
 export async function importInto(
+  transfers: TransferLayer,
   target: Pick<Importing, 'space' | 'ended' | 'spool' | 'declared' | 'requireLevel'> & {
     readonly core: Data
     readonly whole: Backend | undefined
@@ -62,7 +60,7 @@ export async function importInto(
     throw invalid(`onProgress must be a function, not ${shown(onProgress)}`)
   const signal = signalOf(given)
   const timeline = isWaiting(target.core) ? undefined : target.core.timeline?.()
-  const { importFrom } = await loadImport()
+  const { importFrom } = await transfers.loadImport()
   await importFrom(stream, { ...target, core, whole, database, lineage: timeline, replace, onProgress, signal })
 }
 

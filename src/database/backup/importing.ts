@@ -3,8 +3,8 @@ import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import type { CrossSpace, Data, Preparing, Spaces, Witnessing } from '../../core-ports/ports.ts'
 import type { RequireLevel } from '../require-level.ts'
-import type { Destination } from './check.ts'
 import type { OpenSpool } from './spool.ts'
+import type { DeclaredCollection } from '../collection-layer.ts'
 
 export type ImportingDatabase = Data & Spaces & CrossSpace & Witnessing
 
@@ -21,7 +21,7 @@ export interface Importing {
    * because the peer had no data, and could not store any yet.
    */
   readonly lineage: string | undefined
-  readonly declared: Destination['declared']
+  readonly declared: readonly DeclaredCollection[]
   readonly requireLevel: RequireLevel
   readonly replace: boolean
   readonly signal: AbortSignalLike | undefined

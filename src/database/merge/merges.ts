@@ -15,10 +15,8 @@ import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../live-query-registry.ts'
-import { partOf } from '../load-part.ts'
 import type { MergeWork } from './hosted.ts'
 
-export const loadMerge = partOf(() => import('../../collections/transfer/merge.ts'), 'addBatch')
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
 /** How long the caller of a join waits while no batch can be added. */
@@ -138,7 +136,7 @@ export class Merges {
 
   private async *sized(): AsyncGenerator<readonly [MergeConflict, bytes: number]> {
     for (let batch = await this.staging.conflicts(undefined); batch !== undefined; ) {
-      const { conflictOf } = await loadMerge()
+      const { conflictOf } = await this.layers.transfers.loadMerge()
       for (const item of batch.items) yield [conflictOf(this.staging, batch, item), item.value.length]
       batch = await this.staging.conflicts({ id: batch.id, next: batch.next })
     }
@@ -178,7 +176,10 @@ export class Merges {
       for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
         if (core.merging !== undefined)
           await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
-        else await (await loadMerge()).addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared })
+        else {
+const { addBatch } = await layers.transfers.loadMerge()
+await addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared })
+}
         onProgress()
       }
     }

@@ -9,7 +9,7 @@ import { hexEncode } from '../../base/hex.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreOp, Data } from '../../core-ports/ports.ts'
-import { pagesIn } from '../../database/backup/export.ts'
+import { pagesIn } from '../../backup/export.ts'
 import { roomRanges } from './changes.ts'
 import type { Sink } from './replay.ts'
 

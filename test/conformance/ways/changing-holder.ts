@@ -5,7 +5,7 @@
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'

@@ -9,7 +9,7 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const declared = {

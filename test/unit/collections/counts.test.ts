@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const schema = z.object({ id: z.number(), tags: z.array(z.number()) })

@@ -11,7 +11,7 @@ import { collection } from '../../../src/collections/define.ts'
 import { catalogKey } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -9,7 +9,7 @@ import { encodeRange } from '../../../src/core-ports/encoding/range.ts'
 import { keysOf } from '../../../src/core-ports/entries.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core, CoreScan } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collections, loadNotes, queryCases } from '../../bench/query-cases.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { isDeep } from '../../support/seeds.ts'

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const sales = collection({

@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { z as z3 } from 'zod/v3'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -10,7 +10,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

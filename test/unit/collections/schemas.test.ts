@@ -9,7 +9,7 @@ import { acceptedOutput } from '../../../src/collections/inference/revision.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { carriedOut } from '../../../src/collections/schema/validation.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -5,7 +5,7 @@ import type { Collection, CollectionDefinition } from '../../../src/api/types.ts
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'

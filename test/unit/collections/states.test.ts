@@ -5,7 +5,7 @@ import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

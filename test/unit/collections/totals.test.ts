@@ -10,7 +10,7 @@ import { catalogKey, rowsOf } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 
 const schema = z.object({ id: z.number(), sku: z.string(), count: z.number() })

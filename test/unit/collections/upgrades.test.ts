@@ -13,7 +13,7 @@ import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core, CoreOp, CoreScan } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -6,7 +6,7 @@ import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { refusalOf } from '../../../src/core-ports/refusals.ts'
-import { chunksOf } from '../../../src/database/backup/streams.ts'
+import { chunksOf } from '../../../src/backup/streams.ts'
 import { openOptions } from '../../../src/database/options/open-options.ts'
 
 const any = (wrong: unknown): never => wrong as never

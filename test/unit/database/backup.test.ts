@@ -12,7 +12,7 @@ import { emptyCatalog, encodeCatalog } from '../../../src/collections/format/cat
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import type { Core, CoreOp, CoreScan, SpaceCore } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const opened: Pick<Database, 'close'>[] = []

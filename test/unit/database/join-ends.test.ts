@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { JoinOptions } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { secret } from '../../support/room-secret.ts'
 

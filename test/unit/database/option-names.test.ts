@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { Database, OpenTransaction } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openOptions } from '../../../src/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { secret } from '../../support/room-secret.ts'

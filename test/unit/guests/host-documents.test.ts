@@ -6,7 +6,7 @@ import { catalogKey, prefixOf } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { importRow } from '../../../src/core-ports/backup-rows.ts'
 import { timeoutMsDefault } from '../../../src/core-ports/options.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HostDocuments } from '../../../src/sync/rules/host-documents.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

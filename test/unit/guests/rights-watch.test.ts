@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Database, Who } from '../../../src/api/types.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { defaultLimits } from '../../../src/sync/rules/limits.ts'

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { nodeClock } from '../../../platform/node/host.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'

@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
-import { createDatabase } from '../../../src/database/database.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -4,29 +4,29 @@
  * `space`. A blocked guest is a line `{"blocked":…,"value":…}`, a timer `{"timer":…,"value":…}`,
  * and a database without anything `emptyLine`.
  */
-import { concatBytes, equalBytes } from '../../base/bytes.ts'
-import { crc32c } from '../../base/checksum.ts'
-import { HarmonyError, isHarmonyError, unwrap } from '../../base/errors.ts'
-import { KeyMap } from '../../base/key-map.ts'
-import { decodeText } from '../../base/text.ts'
+import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { crc32c } from '../base/checksum.ts'
+import { HarmonyError, isHarmonyError, unwrap } from '../base/errors.ts'
+import { KeyMap } from '../base/key-map.ts'
+import { decodeText } from '../base/text.ts'
 import {
   DocumentReader,
   type DocumentRecord,
   type DocumentRows,
   DocumentWriter,
-} from '../../collections/transfer/text.ts'
-import { blockPrefixBytes, isBlock, isUsers } from '../../core-ports/backup-rows.ts'
-import { decodeKey, encodeKey } from '../../core-ports/encoding/key.ts'
-import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
-import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
-import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
-import type { CoreOp } from '../../core-ports/ports.ts'
-import { decodeTimer, timerAt, timerIdOf, timerRow } from '../../core-ports/timer-rows.ts'
-import { blockedRow, isGuestId } from '../guest-access.ts'
-import { decodeEntry } from '../reader.ts'
-import { parseJson } from '../text/exact-json.ts'
-import { jsonOf, keyFromJson, valueFromJson } from '../text/tagged-json.ts'
-import { checkedText } from '../timers/schedule.ts'
+} from '../collections/transfer/text.ts'
+import { blockPrefixBytes, isBlock, isUsers } from '../core-ports/backup-rows.ts'
+import { decodeKey, encodeKey } from '../core-ports/encoding/key.ts'
+import { decodeValue } from '../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../core-ports/encoding/value-encode.ts'
+import { EntryReader, type PackedEntries } from '../core-ports/entries.ts'
+import type { CoreOp } from '../core-ports/ports.ts'
+import { decodeTimer, timerAt, timerIdOf, timerRow } from '../core-ports/timer-rows.ts'
+import { blockedRow, isGuestId } from '../database/guest-access.ts'
+import { decodeEntry } from '../database/reader.ts'
+import { parseJson } from '../database/text/exact-json.ts'
+import { jsonOf, keyFromJson, valueFromJson } from '../database/text/tagged-json.ts'
+import { checkedText } from '../database/timers/schedule.ts'
 import type { Batch, Source } from './source.ts'
 
 /** The largest value in base64, plus its key. */

@@ -1,9 +1,9 @@
 /** `Database.export()`: one state as a stream, read page by page. */
 
-import type { AbortSignalLike, ExportOptions } from '../../api/types.ts'
-import type { ByteRange } from '../../base/bytes.ts'
-import { clusterId, timestamp } from '../../base/ids.ts'
-import { encodeText } from '../../base/text.ts'
+import type { AbortSignalLike, ExportOptions } from '../api/types.ts'
+import type { ByteRange } from '../base/bytes.ts'
+import { clusterId, timestamp } from '../base/ids.ts'
+import { encodeText } from '../base/text.ts'
 import {
   documents,
   importRow,
@@ -11,33 +11,21 @@ import {
   keysAndCatalog,
   savedRanges,
   underImport,
-} from '../../core-ports/backup-rows.ts'
-import { EntryReader, lastKey } from '../../core-ports/entries.ts'
-import { aborted } from '../../core-ports/options.ts'
-import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core-ports/ports.ts'
-import { releaseStates, type SavedState, takeStates } from '../../core-ports/space-snapshots.ts'
-import { parseVersion } from '../../raft-group/versioned.ts'
+} from '../core-ports/backup-rows.ts'
+import { EntryReader, lastKey } from '../core-ports/entries.ts'
+import { aborted } from '../core-ports/options.ts'
+import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../core-ports/ports.ts'
+import { releaseStates, type SavedState, takeStates } from '../core-ports/space-snapshots.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
 import { PieceWriter } from './format.ts'
-import type { Chunked } from './stream-of.ts'
+import type { Chunked } from '../database/backup/stream-of.ts'
 import { emptyLine, LineWriter } from './text.ts'
+import type { Exporting } from '../database/transfers.ts'
 
 /** A page ends earlier if its entries are large. Small pages keep a busy peer responsive. */
 const pageEntries = 2_000
 /** How long the states that are still to be read may be left alone. */
 const touchMs = 60_000
-
-export interface Exporting {
-  readonly core: Data
-  /** The database, if all its spaces are exported. */
-  readonly whole: Backend | undefined
-  /** The state of `core`. */
-  readonly snapshot: CoreSnapshot
-  readonly read: CoreReadOptions
-  readonly format: ExportOptions['format']
-  readonly signal: AbortSignalLike | undefined
-  /** Which rows are saved. Default: `savedRanges`. */
-  readonly ranges?: readonly ByteRange[]
-}
 
 interface Saving extends Exporting {
   readonly states: readonly SavedState[]

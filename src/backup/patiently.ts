@@ -1,7 +1,7 @@
 /** An import outlasts an election, or a short loss of the connection. */
-import { isHarmonyError } from '../../base/errors.ts'
-import { pause } from '../../core-ports/pause.ts'
-import type { Data } from '../../core-ports/ports.ts'
+import { isHarmonyError } from '../base/errors.ts'
+import { pause } from '../core-ports/pause.ts'
+import type { Data } from '../core-ports/ports.ts'
 
 const patienceMs = 60_000
 const retryPauseMs = 250

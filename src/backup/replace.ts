@@ -3,25 +3,25 @@
  * they take one. Otherwise the file is staged in the database first (`core-ports/replacement/`).
  */
 
-import { equalBytes, isInRange } from '../../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { timestamp } from '../../base/ids.ts'
-import { keyText } from '../../base/key-map.ts'
-import { catalogRow, importRow, isCatalog, replacedRanges } from '../../core-ports/backup-rows.ts'
-import { partsOf } from '../../core-ports/encoding/key.ts'
-import { EntryReader } from '../../core-ports/entries.ts'
-import { batchBytesMax, batchOpsMax } from '../../core-ports/limits.ts'
-import { aborted, readDefaults, shownKey, transferMs } from '../../core-ports/options.ts'
-import { onlyOf } from '../../core-ports/own-row.ts'
-import type { CoreOp } from '../../core-ports/ports.ts'
-import { withoutOlderBlocks } from '../../core-ports/replacement/blocks.ts'
+import { equalBytes, isInRange } from '../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { timestamp } from '../base/ids.ts'
+import { keyText } from '../base/key-map.ts'
+import { catalogRow, importRow, isCatalog, replacedRanges } from '../core-ports/backup-rows.ts'
+import { partsOf } from '../core-ports/encoding/key.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { batchBytesMax, batchOpsMax } from '../core-ports/limits.ts'
+import { aborted, readDefaults, shownKey, transferMs } from '../core-ports/options.ts'
+import { onlyOf } from '../core-ports/own-row.ts'
+import type { CoreOp } from '../core-ports/ports.ts'
+import { withoutOlderBlocks } from '../core-ports/replacement/blocks.ts'
 import {
   closingOps,
   deletionOf,
   Replacement,
   rowsIn,
   writeTimeoutMs,
-} from '../../core-ports/replacement/replacement.ts'
+} from '../core-ports/replacement/replacement.ts'
 import {
   chunkBytes,
   encodePart,
@@ -30,13 +30,13 @@ import {
   isCommitted,
   type Part,
   putChunks,
-} from '../../core-ports/replacement/rows.ts'
-import { spaceNames } from '../../core-ports/space-snapshots.ts'
-import { timeoutClock } from '../../core-ports/timeout-clock.ts'
-import { parseVersion } from '../../raft-group/versioned.ts'
-import { untilShown } from '../live-query-registry.ts'
+} from '../core-ports/replacement/rows.ts'
+import { spaceNames } from '../core-ports/space-snapshots.ts'
+import { timeoutClock } from '../core-ports/timeout-clock.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
+import { untilShown } from '../database/live-query-registry.ts'
 import { rowBytesOf } from './check.ts'
-import type { Importing } from './importing.ts'
+import type { Importing } from '../database/backup/importing.ts'
 import { patiently } from './patiently.ts'
 import type { Batch, Source } from './source.ts'
 import { assertWitnessSpace } from './witness-space.ts'

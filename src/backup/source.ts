@@ -1,5 +1,5 @@
 /** What an import reads: batches of entries, whatever the form of the file. */
-import type { CoreOp } from '../../core-ports/ports.ts'
+import type { CoreOp } from '../core-ports/ports.ts'
 
 export interface Batch {
   /** The encoded name; empty for the database itself. */

@@ -3,8 +3,8 @@
  * each, in 11 to 22 bytes of memory. Among ten million keys, the chance that two different ones are
  * taken for the same is one in 370,000.
  */
-import { crc32c } from '../../base/checksum.ts'
-import { fnv1a } from '../../base/fnv1a.ts'
+import { crc32c } from '../base/checksum.ts'
+import { fnv1a } from '../base/fnv1a.ts'
 
 const slotsFirst = 1024
 /** More full slots make each search long. */

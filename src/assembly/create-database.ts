@@ -2,8 +2,9 @@
 import type { NoNames } from '../api/collection-types.ts'
 import type { Database } from '../api/types.ts'
 import type { Backend } from '../core-ports/ports.ts'
-import { CoreDatabase } from './core-database.ts'
-import type { LayersAbove } from './layers-above.ts'
+import { CoreDatabase } from '../database/core-database.ts'
+import type { LayersAbove } from '../database/layers-above.ts'
+import { transfers } from './transfers.ts'
 
 /**
  * Creates the database over a core. Closing it closes the core.
@@ -12,7 +13,7 @@ import type { LayersAbove } from './layers-above.ts'
 export function createDatabase<C = NoNames, M = NoNames>(
   core: Backend,
   onClosed: () => void = () => {},
-  layers: LayersAbove<C> = {},
+  layers: Omit<LayersAbove<C>, 'transfers'> = {},
 ): Database<C, M> {
-  return new CoreDatabase(core, onClosed, layers) as unknown as Database<C, M>
+  return new CoreDatabase(core, onClosed, { ...layers, transfers }) as unknown as Database<C, M>
 }

@@ -1,11 +1,11 @@
 /** Whether a witness has the space for a file that replaces the data of its room. */
 
-import { HarmonyError } from '../../base/errors.ts'
-import { replacedRanges } from '../../core-ports/backup-rows.ts'
-import { EntryReader } from '../../core-ports/entries.ts'
-import { readDefaults } from '../../core-ports/options.ts'
-import type { Data, Witnessing } from '../../core-ports/ports.ts'
-import { partRows } from '../../core-ports/replacement/rows.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { replacedRanges } from '../core-ports/backup-rows.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { readDefaults } from '../core-ports/options.ts'
+import type { Data, Witnessing } from '../core-ports/ports.ts'
+import { partRows } from '../core-ports/replacement/rows.ts'
 import { rowOverheadBytes } from './check.ts'
 import { pagesIn } from './export.ts'
 

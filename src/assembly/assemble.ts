@@ -12,12 +12,13 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import type { GivenJoin } from '../core-ports/join-options.ts'
 import type { Backend } from '../core-ports/ports.ts'
-import { CoreDatabase } from './core-database.ts'
-import { joinOnOpen } from './joins.ts'
-import type { LayersAbove } from './layers-above.ts'
+import { CoreDatabase } from '../database/core-database.ts'
+import { joinOnOpen } from '../database/joins.ts'
+import type { LayersAbove } from '../database/layers-above.ts'
+import { transfers } from './transfers.ts'
 
 export interface Assembly {
-  readonly layers: Omit<LayersAbove, 'merges'>
+  readonly layers: Omit<LayersAbove, 'merges' | 'transfers'>
   /** Gets the errors of a merge that goes on by itself. */
   readonly onEvent: ((event: DatabaseEvent) => void) | undefined
   readonly cluster?: GivenJoin | undefined
@@ -36,7 +37,7 @@ export interface Assembly {
 /** @throws The error of a step. The database and its backend are closed by then. */
 export async function assemble(backend: Backend, assembly: Assembly): Promise<CoreDatabase> {
   const { layers, onEvent, cluster, openDrafts, openTimers } = assembly
-  const db = new CoreDatabase(backend, assembly.onClosed, { ...layers, merges: { onEvent } })
+  const db = new CoreDatabase(backend, assembly.onClosed, { ...layers, transfers, merges: { onEvent } })
   try {
     assembly.onCreated?.(db)
     if (cluster !== undefined) await joinOnOpen(backend, cluster, openDrafts !== undefined)

@@ -15,12 +15,12 @@
  * missing, repeated or in another order are found like damaged ones. The head is framed like this
  * in every format, so that a damaged byte is not taken for a newer format.
  */
-import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { equalBytes, viewOf } from '../../base/bytes.ts'
-import { crc32c } from '../../base/checksum.ts'
-import { HarmonyError } from '../../base/errors.ts'
-import { type ClusterId, clusterId, type Timestamp, timestamp } from '../../base/ids.ts'
-import { isPacked, type PackedEntries } from '../../core-ports/entries.ts'
+import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
+import { equalBytes, viewOf } from '../base/bytes.ts'
+import { crc32c } from '../base/checksum.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { type ClusterId, clusterId, type Timestamp, timestamp } from '../base/ids.ts'
+import { isPacked, type PackedEntries } from '../core-ports/entries.ts'
 import type { Input } from './streams.ts'
 
 const format = 1

@@ -4,11 +4,11 @@
  * Chunks are stored in pieces, each as its length (u32) and its encrypted bytes, with its number
  * bound to them.
  */
-import { ByteWriter } from '../../base/byte-codec.ts'
-import { viewOf } from '../../base/bytes.ts'
-import { type Encryption, placeBytes, sealed } from '../../base/encryption.ts'
-import { HarmonyError } from '../../base/errors.ts'
-import type { OpenSpool } from './spool.ts'
+import { ByteWriter } from '../base/byte-codec.ts'
+import { viewOf } from '../base/bytes.ts'
+import { type Encryption, placeBytes, sealed } from '../base/encryption.ts'
+import { HarmonyError } from '../base/errors.ts'
+import type { OpenSpool } from '../database/backup/spool.ts'
 import { Input } from './streams.ts'
 
 const headBytes = 4

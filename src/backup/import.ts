@@ -12,11 +12,11 @@
  * collections, so no app builds an index of a part of the documents.
  */
 
-import type { ImportProgress } from '../../api/types.ts'
-import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { keyText } from '../../base/key-map.ts'
+import type { ImportProgress } from '../api/types.ts'
+import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
+import { type Timestamp, timestamp } from '../base/ids.ts'
+import { keyText } from '../base/key-map.ts'
 import {
   catalogRow,
   dataRanges,
@@ -25,24 +25,24 @@ import {
   isReplacingAt,
   replacedRanges,
   underReplacement,
-} from '../../core-ports/backup-rows.ts'
-import { EntryReader } from '../../core-ports/entries.ts'
-import { readDefaults, transferMs } from '../../core-ports/options.ts'
-import type { CoreOp, Data } from '../../core-ports/ports.ts'
-import { withoutOlderBlocks } from '../../core-ports/replacement/blocks.ts'
-import { deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../../core-ports/replacement/replacement.ts'
-import { spaceNames } from '../../core-ports/space-snapshots.ts'
-import { timeoutClock } from '../../core-ports/timeout-clock.ts'
-import { parseVersion } from '../../raft-group/versioned.ts'
-import { unlessAborted } from '../abort.ts'
-import { untilShown } from '../live-query-registry.ts'
+} from '../core-ports/backup-rows.ts'
+import { EntryReader } from '../core-ports/entries.ts'
+import { readDefaults, transferMs } from '../core-ports/options.ts'
+import type { CoreOp, Data } from '../core-ports/ports.ts'
+import { withoutOlderBlocks } from '../core-ports/replacement/blocks.ts'
+import { deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../core-ports/replacement/replacement.ts'
+import { spaceNames } from '../core-ports/space-snapshots.ts'
+import { timeoutClock } from '../core-ports/timeout-clock.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
+import { unlessAborted } from '../database/abort.ts'
+import { untilShown } from '../database/live-query-registry.ts'
 import { assertFits, assertSpace, checkFor, type Destination, levelOfBatch, sameValues } from './check.ts'
-import type { Importing } from './importing.ts'
+import type { Importing } from '../database/backup/importing.ts'
 import { openSource } from './open-source.ts'
 import { patiently } from './patiently.ts'
 import { ReplacingImport } from './replace.ts'
 import type { Batch, Source } from './source.ts'
-import { memorySpool, type Spool } from './spool.ts'
+import { memorySpool, type Spool } from '../database/backup/spool.ts'
 import { chunksOf } from './streams.ts'
 import { blankFile } from './text.ts'
 import { assertWitnessSpace } from './witness-space.ts'

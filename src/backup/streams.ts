@@ -1,9 +1,9 @@
 /** Reads streams of the host: chunk by chunk, unpacked, and in pieces of any length. */
 
-import { concatBytes } from '../../base/bytes.ts'
-import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { invalid, shown } from '../../core-ports/options.ts'
-import { streamOf } from './stream-of.ts'
+import { concatBytes } from '../base/bytes.ts'
+import { HarmonyError, isHarmonyError, messageOf } from '../base/errors.ts'
+import { invalid, shown } from '../core-ports/options.ts'
+import { streamOf } from '../database/backup/stream-of.ts'
 
 interface ByteReading {
   read(): Promise<{ readonly done: boolean; readonly value?: Uint8Array }>
