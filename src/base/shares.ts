@@ -5,6 +5,7 @@
  * FAIR1  A budget is divided among network addresses, an address's part among its users, and a
  *       user's part among its rooms. So more rooms, connections or logins take nothing from others.
  */
+import { assert } from '../../../base/assert.ts'
 
 /** A path in the tree: address, user, room. All tenants of one tree have the same length. */
 export type Tenant = readonly string[]
@@ -52,6 +53,7 @@ class Branch<T> {
   remove(): void {
     const { parent, next, previous } = this
     if (parent === undefined) return
+    assert(this.amount === 0, 'a branch gives its amount back before it goes')
     previous.next = next
     next.previous = previous
     parent.named?.delete(this.name)
@@ -125,6 +127,7 @@ export class Shares<T = undefined> {
   /** Deletes a claim, and passes the turn on at each level. */
   serve(claim = this.peek()): T | undefined {
     if (claim === undefined) return undefined
+    assert(this.leaves.has(claim), 'a claim is served once')
     for (let at = this.leaves.get(claim); at?.parent !== undefined; at = at.parent) at.parent.first = at.next
     this.delete(claim)
     return claim.item

@@ -7,6 +7,7 @@
  */
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp, CoreWrite } from '../core-ports/ports.ts'
+import { assert } from '../base/assert.ts'
 
 interface Unanswered {
   readonly text: string
@@ -41,6 +42,7 @@ export class AdditionOrder {
     for (const { key } of ops) {
       const one = this.byKey.get(keyText(key))
       if (one === undefined) continue
+      assert(one.count > 0 && one.onAnswered === undefined, 'ADD13: one write waits for unanswered additions')
       this.byKey.delete(one.text)
       answers.push(
         new Promise(resolve => {

@@ -15,6 +15,7 @@ import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import { type LiveQuery, type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
+import { assert } from '../base/assert.ts'
 
 /** What keeps the results of one space up to date. */
 export interface LivePage extends Screen {
@@ -181,6 +182,7 @@ export class LiveQueryRegistry {
   }
 
   private readonly begin = (page: LivePage): void => {
+    assert(this.page === undefined, 'one page keeps the live results of a space')
     this.page = page
     this.host.core.context.screen = page
     for (const result of this.early) page.use(result)

@@ -136,6 +136,7 @@ class Pages<V> {
   }
 
   ask(): CorePage | Promise<CorePage> {
+    assert(this.more, 'a scan asks for no page after its end')
     const { position } = this
     const { range, signal, core } = this.request
     const { consistency, maxStalenessMs, timeoutMs, snapshot, reverse, keysOnly } = core

@@ -33,6 +33,7 @@ import type { RoomLimits } from './types.ts'
 import { outdatedSchema, type UsedVersions } from './used-versions.ts'
 import { WriteLimits } from './write-limits.ts'
 import { transfers } from '../assembly/transfers.ts'
+import { assert } from '../base/assert.ts'
 
 export interface RoomHost {
   readonly platform: HostPlatform
@@ -244,6 +245,7 @@ export class HostedRoom implements AwakeRoom {
    * @returns When the host has to wake the room. Undefined: never.
    */
   async stop(why: StopReason): Promise<number | undefined> {
+    assert(this.phase !== 'stopped', 'a room stops once for each wake')
     const isKnown = this.host.services.every(make => this.services.has(make))
     const { row } = this
     this.phase = 'stopped'

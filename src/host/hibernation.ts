@@ -125,6 +125,7 @@ export class Hibernation<R> {
   sleep(id: string): boolean {
     const life = this.lives.get(id)
     if (life === undefined || !this.unused.has(life)) return false
+    assert(life.holds === 0, 'SLEEP2: a held room stays awake')
     void this.stop(life, 'sleep')
     return true
   }
@@ -140,6 +141,7 @@ export class Hibernation<R> {
   async close(): Promise<void> {
     this.isClosed = true
     await Promise.all([...this.lives.keys()].map(id => this.end(id, 'close')))
+    assert(this.lives.size === 0 && this.places === 0, 'all rooms of a closed host are asleep')
   }
 
   private wake(id: string, open: () => Promise<R>, vacate?: () => void): Life<R> {
@@ -147,6 +149,7 @@ export class Hibernation<R> {
       .then(open)
       .then(
         room => {
+          assert(life.state.name === 'waking', 'only a waking room becomes awake')
           const use = life.uses > 0 ? 'held' : 'idle'
           life.state = { name: 'awake', room, use }
           this.counts.wakes++
@@ -173,6 +176,7 @@ export class Hibernation<R> {
       if (this.unused.size === 0) vacate?.()
       const [oldest] = this.unused
       if (oldest === undefined) throw new LimitError('TIMEOUT', 'awakeMax', `${awakeMax} other rooms are in use`)
+      assert(oldest.holds === 0, 'SLEEP2: a held room is not evicted')
       this.counts.evictions++
       freed = this.stop(oldest, 'sleep')
     }
@@ -187,6 +191,7 @@ export class Hibernation<R> {
       isHeld = false
       const { state } = life
       if (state.name !== 'awake') return
+      assert(life.holds > 0 && life.holds >= life.uses, 'each use is a hold, and is released once')
       if (--life.holds === 0) this.unused.add(life)
       if (!isUse || --life.uses > 0) return
       state.use = this.options.clock.after(this.options.sleepAfterMs, () => {
@@ -208,6 +213,7 @@ export class Hibernation<R> {
     const done = Promise.resolve()
       .then(() => this.options.stop(state.room, why))
       .finally(() => {
+        assert(this.lives.get(life.id) === life, 'SLEEP1: a room wakes again only after it has stopped')
         this.lives.delete(life.id)
         this.counts.sleeps++
       })

@@ -4,6 +4,7 @@
  * most of them would then run out of time.
  */
 import type { Database, Transaction } from '../api/types.ts'
+import { assert } from '../base/assert.ts'
 
 interface Waiting {
   readonly change: (tx: Transaction) => Promise<unknown>
@@ -44,6 +45,7 @@ export class JointTransactions {
       } catch (error) {
         for (const { reject } of all) reject(error)
       }
+      assert(waiting[0] === all[0], 'one joint transaction runs at a time')
       waiting.splice(0, all.length)
     }
   }

@@ -32,6 +32,7 @@ import { markerOf } from './marker.ts'
 import type { AwakeRoom, Hold, RoomRow } from './ports.ts'
 import { isSameCreation, isUnsure, type OnReplaced, type Registry } from './registry.ts'
 import type { HostLimits } from './types.ts'
+import { assert } from '../base/assert.ts'
 
 export interface Creation
   extends Partial<Pick<RoomRow, 'limits' | 'labels' | 'creator' | 'timersPaused' | 'continues'>> {
@@ -219,6 +220,7 @@ export class RoomChanges {
     } finally {
       // After the caller has released its room, whose place the next one may need.
       this.host.platform.nextTurn(() => {
+        assert(this.running > 0, 'a creation gives its place back once')
         const next = this.waiting.shift()
         if (next === undefined) this.running--
         else next()

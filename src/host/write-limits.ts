@@ -21,6 +21,7 @@ import { LimitError } from '../sync/protocol/errors.ts'
 import { isKeyResult } from '../sync/server/call-results.ts'
 import { isScheduling, TimerLimit } from './timer-limit.ts'
 import type { RoomLimits } from './types.ts'
+import { assert } from '../base/assert.ts'
 
 export interface WriteLimitsHost {
   readonly local: Pick<LocalCore, 'clock' | 'dataBytes' | 'getMany' | 'scan' | 'snapshot' | 'release'>
@@ -113,6 +114,7 @@ export class WriteLimits {
 
   /** Refuses further writes. Resolves with whether all others had their answer in time. */
   shut(timeoutMs: number): Promise<boolean> {
+    assert(this.onDrained === undefined, 'one caller waits for the last writes of a room')
     return new Promise(resolve => {
       const cancel = this.underWay === 0 ? resolve(true) : this.host.local.clock.after(timeoutMs, () => resolve(false))
       this.onDrained = () => {
@@ -158,6 +160,7 @@ export class WriteLimits {
   }
 
   private send<T>(bytes: number, scheduled: readonly Uint8Array[], write: () => Promise<T>): Promise<T> {
+    assert(bytes >= 0, 'HOST6: a write frees no space before its answer')
     this.comingBytes += bytes
     const answered = (): void => this.answered(bytes)
     let writing: Promise<T>
@@ -172,6 +175,7 @@ export class WriteLimits {
   }
 
   private answered(bytes: number): void {
+    assert(this.underWay > 0 && this.comingBytes >= bytes, 'a write is answered once')
     this.comingBytes -= bytes
     if (--this.underWay === 0) this.onDrained?.()
   }

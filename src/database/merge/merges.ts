@@ -16,6 +16,7 @@ import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../live-query-registry.ts'
 import type { MergeWork } from './hosted.ts'
+import { assert } from '../../base/assert.ts'
 
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
@@ -158,6 +159,7 @@ export class Merges {
         this.cancelPause = core.clock.after(backoff.nextMs(), resolve)
       })
     }
+    assert(this.state !== 'idle', 'one loop at a time continues a merge')
     this.state = this.state === 'closed' ? 'closed' : 'idle'
   }
 

@@ -25,6 +25,7 @@ import type { SpaceRef } from '../space-ref.ts'
 import type { SpaceSnapshot } from './attempt.ts'
 import type { OwnWrites } from './own-writes.ts'
 import type { TransactionReads } from './transaction-reads.ts'
+import { assert } from '../../base/assert.ts'
 
 /** What the transaction did in one space. */
 export interface DonePart {
@@ -55,6 +56,7 @@ export async function commitAcross(
   const parts = all.filter(isUsed)
   const touched = isUsed(own) ? [own, ...parts] : parts
   const { database } = home.ref
+  assert(others.every(({ ref }) => ref.database === database), 'a commit stays within one database')
   if (!touched.some(hasChanges)) {
     await assertOneMoment([home, ...others], touched, { isolation, timeoutMs })
     return { version: readVersion }

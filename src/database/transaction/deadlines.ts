@@ -4,6 +4,7 @@
  * reason given in `base/serial-window.ts`.
  */
 import type { Cancel, Clock } from '../../platform.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface Expiring {
   /** In the time of `clock.now`. */
@@ -26,6 +27,7 @@ export class Deadlines {
   }
 
   add(item: Expiring): void {
+    assert(item.slot === undefined, 'a deadline is added once')
     item.slot = this.open.length
     this.open.push(item)
     if (item.deadlineMs < this.timerMs) this.schedule(item.deadlineMs)
@@ -34,6 +36,7 @@ export class Deadlines {
   delete(item: Expiring): void {
     const { slot } = item
     if (slot === undefined) return
+    assert(this.open[slot] === item, 'a deadline is deleted where it was added')
     item.slot = undefined
     const last = this.open.pop() as Expiring
     if (last !== item) {

@@ -2,6 +2,7 @@
 import { type ByteRange, compareParts, keySuccessor } from '../../base/bytes.ts'
 import { type EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core-ports/entries.ts'
 import type { CoreOp, CorePage, CoreScan } from '../../core-ports/ports.ts'
+import { assert } from '../../base/assert.ts'
 
 /**
  * `own[i]` is the transaction's write to `keys[i]`, if any. `entries` has the other keys, in order.
@@ -14,6 +15,7 @@ export function mergedEntries(
   entries: PackedEntries | undefined,
   hasAll = false,
 ): PackedEntries {
+  assert(own.length === keys.length, 'each key is looked up in the own writes')
   const reader = entries === undefined ? undefined : new EntryReader(entries)
   packer.reset()
   for (const [i, key] of keys.entries()) {

@@ -10,6 +10,7 @@ import type { Data, Locking } from '../../core-ports/ports.ts'
 import type { DeadlockPolicy, LockMode } from '../../locks/lock-kinds.ts'
 import { covers, isEmpty, isOneKey, type Span } from '../../locks/spans.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'
+import { assert } from '../../base/assert.ts'
 
 export class OwnLocks {
   /** The same in all attempts of the transaction. 0 until the first lock is granted. */
@@ -35,6 +36,7 @@ export class OwnLocks {
 
   /** Called before the first lock in a space. */
   enter(space: Locking, timeoutMs: number): Promise<void> {
+    assert(!this.spaces.includes(space), 'LOCK6: a transaction enters a space once')
     this.spaces.push(space)
     const [first] = this.spaces as [Locking]
     // The answer also brings the start order. A first lock may still be waited for.

@@ -31,6 +31,7 @@ import { withOwnBlobs } from './own-blobs.ts'
 import type { OwnWrites, WritesThen } from './own-writes.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { ReadSet } from './read-set.ts'
+import { assert } from '../../base/assert.ts'
 
 /** Number of earlier states in which cursors can continue. */
 const olderMax = 16
@@ -97,12 +98,14 @@ export class TransactionReads {
 
   /** Reads this state instead of the newest one. */
   startAt(state: CoreSnapshot): void {
+    assert(this.state === undefined, 'a transaction gets its moment before its first read')
     this.state = state
     this.isOfMoment = true
   }
 
   /** Reads the state and the writes of another transaction, whose commit checks these reads. */
   nestIn(outer: TransactionReads): void {
+    assert(this.state === undefined, 'a transaction is nested before its first read')
     const fail = (error: unknown): never => {
       this.hasOuterFailed = true
       throw error
@@ -531,6 +534,7 @@ export class TransactionReads {
     if (!(read instanceof Promise)) return read
     this.underWayCount++
     return read.finally(() => {
+      assert(this.underWayCount > 0, 'a read counts until it ends')
       this.underWayCount--
       if (this.transaction.end !== undefined) this.release()
       return this.afterWait?.()

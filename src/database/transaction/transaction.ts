@@ -55,6 +55,7 @@ import type { Body, InnerCall } from './inner-writes.ts'
 import { OwnLocks } from './own-locks.ts'
 import { SpacePart, TransactionPart, type WholeTransaction } from './space-part.ts'
 import { TransactionReads } from './transaction-reads.ts'
+import { assert } from '../../base/assert.ts'
 
 /** Thousands are created each second, so parts that few transactions need are created on demand. */
 export class CoreTransaction extends TransactionPart implements OpenTransaction, Expiring, WholeTransaction {
@@ -404,6 +405,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
    * retained, each page must be copied before it changes.
    */
   private written(): CoreWrite {
+    assert(this.committing, 'a transaction takes no more writes once it sends them')
     const { ops, additions } = this.writes
     const { idempotencyKey } = this.options
     this.assertNotAborted()
@@ -492,6 +494,7 @@ export class CoreTransaction extends TransactionPart implements OpenTransaction,
 
   private finish(why: HarmonyError): void {
     if (this.end !== undefined) return
+    assert(!this.isCommitted || why === over(), 'a committed transaction ends without a failure')
     this.end = why
     this.host.deadlines.delete(this)
     if (this.onAbort !== undefined) this.options.signal?.removeEventListener('abort', this.onAbort)

@@ -20,6 +20,7 @@ import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
 import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
 import { CoreTransaction } from './transaction.ts'
+import { assert } from '../../base/assert.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
 const isolations: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
@@ -102,6 +103,7 @@ export class Transactions {
     const { counts } = numbers
     this.counts = counts
     const onOver = (isCommitted: boolean, gaveWay: boolean): void => {
+      assert(counts.active > 0, 'an attempt ends once')
       counts.active--
       if (isCommitted) counts.committed++
       else counts.aborted++
@@ -152,6 +154,7 @@ export class Transactions {
     previous: CoreTransaction | undefined,
     moment: readonly SpaceSnapshot[] | undefined,
   ): Promise<void> {
+    assert(call.tx === undefined, 'a transaction runs one attempt at a time')
     const tx = this.attempt(call.run, previous?.startOrder ?? 0, call.deadlineMs, moment)
     if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
     call.tx = tx
@@ -231,6 +234,7 @@ export class Transactions {
     if (hadConflict && this.conflicts > rareConflicts && !tx.isAcross && waits) {
       // One that lost during its turn lost against another peer, or one that had waited in vain.
       if (call.hadTurn) await this.pause(call.retries, leftMs)
+      assert(call.turn === undefined, 'a transaction waits for a turn only without one')
       // If the call is aborted, its turn ends by itself.
       call.turn = await unlessAborted(this.contended.take(tx.touched, leftMs), run.signal, false)
       call.hadTurn = call.turn !== undefined

@@ -16,6 +16,7 @@ import { type CoreBatch, unpackBatches } from '../../core-ports/watch-batches.ts
 import { versionOf } from '../../raft-group/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { tooMany } from '../reader.ts'
+import { assert } from '../../base/assert.ts'
 
 /** The most keys that one watch accepts. */
 export const watchKeysMax = 1000
@@ -108,6 +109,7 @@ export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> 
         if (started !== undefined && this.batches.length > 0)
           return { done: false, value: this.take(this.batches, started) }
         this.started = await unlessAborted(this.begun, signal, false)
+        assert(this.batches.length === 0, 'a watch delivers all its commits before it reads more')
         const packed = this.started.next()
         this.batches = unpackBatches(await unlessAborted(packed, signal, false))
       } catch (error) {

@@ -35,6 +35,7 @@ import { type Ownership, superseded } from './ownership.ts'
 import { isBaseDue, type Survey, survey, type Weight } from './survey.ts'
 import type { Reserve, UploadLimiter } from './upload-limiter.ts'
 import { Places } from './waits.ts'
+import { assert } from '../../base/assert.ts'
 
 const objectEveryMs = 1000
 /**
@@ -409,6 +410,7 @@ export class Uploader {
         const content = encodeCommits(commits)
         if (!isFull) this.pace('changes')
         const { at: last, wallMs: timeMs } = newest
+        assert(last > after, 'the versions of a chain only rise')
         await objectStore.put({ kind: 'changes', generation, after, last, timeMs, key: objectStore.key }, content)
         this.assertRuns()
         this.failures = 0
@@ -443,6 +445,8 @@ export class Uploader {
   ): void {
     const { host } = this
     const { objectStore, limiter, core } = host
+    assert(this.base === undefined, 'a room uploads one base at a time')
+    assert(chain.phase === 'claimed', 'OWNER3: a base follows a claim')
     const id = new Uint8Array(4)
     host.random.fill(id)
     const named = { generation: chain.generation, last, timeMs, key: objectStore.key, id: hexEncode(id) }

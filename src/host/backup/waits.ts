@@ -1,6 +1,7 @@
 /** Waits on the host's clock, and limits on how much is under way at once. */
 import { HarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
+import { assert } from '../../base/assert.ts'
 
 type Timers = Pick<Clock, 'after'>
 
@@ -37,6 +38,7 @@ export class Places {
 
   /** Resolves with the function that gives the place back. */
   async take(): Promise<() => void> {
+    assert(this.free === 0 || this.waiting.length === 0, 'no caller waits while a place is free')
     if (this.free > 0) this.free--
     else await new Promise<void>(resolve => this.waiting.push(resolve))
     return () => {

@@ -7,6 +7,7 @@
 import { backoffMs } from '../../base/backoff.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface CatchUpHost {
   readonly clock: Clock
@@ -101,6 +102,7 @@ export class CatchUp {
   }
 
   private async run(id: string, room: Behind, queue: Set<string>): Promise<void> {
+    assert(room.state === 'queued', 'a room catches up in one attempt at a time')
     room.state = 'running'
     this.running++
     try {
@@ -114,6 +116,7 @@ export class CatchUp {
         this.pauseAll()
       } else if (this.state !== 'stopped') this.pause(id, room, error)
     }
+    assert(this.givenUp >= 0 && this.givenUp <= this.rooms.size, 'only rooms that are behind count as given up')
     this.running--
     this.next()
     this.host.onProgress()

@@ -12,6 +12,7 @@ import type { Advert, LinkInfo, LinkQuality, Mesh, MeshCounters, MeshEvents, Sen
 import type { Clock, Lane } from '../../platform.ts'
 import type { MuxConnection } from './mux-connection.ts'
 import type { Channels as Numbers, PeerNews } from './wire.ts'
+import { assert } from '../../base/assert.ts'
 
 interface Link {
   readonly mux: MuxConnection
@@ -62,6 +63,7 @@ export class Channels {
   }
 
   onLinked(mux: MuxConnection): void {
+    assert(!this.remote.has(mux), 'a connection is linked once')
     this.remote.set(mux, new Map())
     for (const channel of this.byRoom.values()) mux.send(channel.news())
   }
@@ -162,6 +164,7 @@ class Channel implements Mesh {
     else {
       link.bulk = 'busy'
       link.mux.sendBulk(frame, bytes, () => {
+        assert(link.bulk !== 'free', 'MUX2: the bulk lane is busy until its message is sent')
         const isWanted = link.bulk === 'wanted' && this.linked.includes(link)
         link.bulk = 'free'
         if (isWanted) this.options.events.onDrain(to)

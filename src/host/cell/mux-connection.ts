@@ -17,6 +17,7 @@ import { decrypt, encrypt, type NoiseSession, noiseTagBytes } from '../../mesh/p
 import type { LinkQuality } from '../../mesh/types.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { type Channels, decodeBatch, type Frame, type News, writeFrame } from './wire.ts'
+import { assert } from '../../base/assert.ts'
 
 /** A reliable, ordered connection that keeps the boundaries of messages. */
 export interface CellSocket {
@@ -221,6 +222,7 @@ export class MuxConnection implements SocketEvents {
 
   private sendBatch(): void {
     if (this.batch.length === 0) return
+    assert(this.state !== 'ended', 'an ended connection gathers no frames')
     const bytes = this.batch.peek()
     for (let at = 0; at <= bytes.length; at += pieceBytes)
       this.socket.send(this.seals.seal(bytes.subarray(at, at + pieceBytes)))

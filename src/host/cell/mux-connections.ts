@@ -24,6 +24,7 @@ import { randomId } from '../../peer-files/store.ts'
 import type { Cancel, Clock, Random } from '../../platform.ts'
 import { type CellSocket, MuxConnection, type MuxEvents, Seals, type SocketEvents } from './mux-connection.ts'
 import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, muxVersion } from './wire.ts'
+import { assert } from '../../base/assert.ts'
 
 /** Opens a connection to the host at this address. Messages wait until it is open. */
 export type Dial = (address: string, events: SocketEvents) => CellSocket
@@ -241,6 +242,7 @@ export class MuxConnections {
       },
     })
     greeting.finish(mux)
+    assert(!this.linked.has(address), 'MUX7: two hosts have one connection')
     this.linked.set(address, mux)
     host.onLinked(mux)
   }

@@ -36,6 +36,7 @@ import { tokenSource } from './token.ts'
 import { ChunkedTransport, streamOf, streamOfWrites } from './transport.ts'
 import { Waiters } from './waiters.ts'
 import { FailedUploads, WholeMessages } from './whole-messages.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface HostLinkOptions extends ConnectionOptions {
   readonly clock: Pick<Clock, 'now' | 'after'>
@@ -171,6 +172,8 @@ export class HostLink implements RequestsLink {
     try {
       for (const next of this.inputs) {
         const { state, effects } = step(this.state, next)
+        assert(!this.isClosed || state.connection.type === 'closed', 'a closed client stays closed')
+        assert(state.connections >= this.connectionId, 'the numbers of connections only rise')
         this.state = state
         this.opener.follow(state)
         for (const effect of effects) this.perform(effect)
@@ -361,7 +364,8 @@ export class HostLink implements RequestsLink {
 
   private resume(former: Host | undefined, isForked: boolean): void {
     const { run, seen } = this
-    const host = this.host!
+    const { host } = this
+    assert(host !== undefined, 'requests resume only while the connection is online')
     if (isForked) seen.fork()
     if (isForked || historyOf(former) !== historyOf(host)) {
       seen.forget()

@@ -7,6 +7,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
+import { assert } from '../../base/assert.ts'
 
 const windowAtFirst = 32
 const windowMax = 100
@@ -26,6 +27,7 @@ export class ReadLimiter {
 
   /** @param mayRepeat Whether the caller keeps waiting after this refusal. */
   async read<T>(ask: () => Promise<T>, mayRepeat: (refusal: unknown) => boolean): Promise<T> {
+    assert(this.inFlight > 0 || this.queue.length === 0, 'a read waits only for one in flight')
     if (this.inFlight < this.window) this.inFlight++
     else await new Promise<void>(resolve => this.queue.push(resolve))
     try {

@@ -1,5 +1,6 @@
 /** Bounds the writes that wait for a host's answer. They enter in the order of their calls. */
 import { windowBytes } from '../protocol/pipelining.ts'
+import { assert } from '../../base/assert.ts'
 
 export class WriteWindow {
   private readonly writesMax: () => number
@@ -24,6 +25,7 @@ export class WriteWindow {
   }
 
   private leave(bytes: number): void {
+    assert(this.writes > 0 && this.bytes >= bytes, 'a write leaves the window once')
     this.writes--
     this.bytes -= bytes
     this.admit()

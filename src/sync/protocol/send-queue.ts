@@ -4,6 +4,7 @@
  * CHUNK1  Messages of one stream keep their order. Otherwise a small message overtakes large ones.
  *         While both kinds wait, each gets half of the line.
  */
+import { assert } from '../../base/assert.ts'
 export const chunkBytes = 16 * 1024
 
 interface Queued {
@@ -41,6 +42,7 @@ export class SendQueue {
   take(): Part {
     const { small, bulk } = this
     const [first] = bulk
+    assert(small.length + bulk.length > 0, 'a queue with bytes has a message')
     if (first === undefined || (small.length > 0 && this.overtaken < chunkBytes) || hasStream(small, first.stream)) {
       this.overtaken += first === undefined ? 0 : small[0]!.bytes.length
       return this.shift(small)
@@ -63,6 +65,7 @@ export class SendQueue {
   private shift(from: Queued[]): Part {
     const first = from.shift()!
     this.bytes -= first.bytes.length
+    assert(this.bytes >= 0, 'a message leaves the queue once')
     if (this.bytes === 0) this.largest = 0
     return first
   }

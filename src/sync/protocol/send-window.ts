@@ -4,6 +4,7 @@
  * `queueMs`.
  */
 import type { Clock } from '../../platform.ts'
+import { assert } from '../../base/assert.ts'
 
 /** The receiver acknowledges the frame with which it has got this much since its last `ack`. */
 export const ackBytes = 16 * 1024
@@ -54,6 +55,7 @@ export class SendWindow {
     if (frame === undefined) return false
     const atMs = this.clock.now()
     const tookMs = atMs - frame.atMs
+    assert(frame.end > this.acknowledged.end, 'frames leave the window in their order')
     this.acknowledged = { end: frame.end, atMs }
     // The smallest window causes no queue, so the line itself may have become longer.
     const isUnloaded = this.size === windowBytes.min && frame.inFlight < windowBytes.min + ackBytes

@@ -35,6 +35,7 @@ export class ValueTable<Key, Value extends { readonly length: number }> {
   }
 
   add(key: Key, value: Value): void {
+    assert(!this.values.has(key), 'a value enters the table once')
     const { capacity } = this
     this.nextIndex++
     this.values.set(key, value)

@@ -27,6 +27,7 @@ import { type Downloads, undecodable } from './downloads.ts'
 import { stage } from './forks.ts'
 import { type Filling, forkOf, isSameOwner, type Owner, sideOf } from './replica-layout.ts'
 import type { Owned, StoredReplica } from './stored-replica.ts'
+import { assert } from '../../base/assert.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
 const courtesyMs = { commits: 100, page: 1_000 } as const
@@ -133,6 +134,7 @@ export class Follower {
   }
 
   private async step(connection: MemberConnection, state: Owned): Promise<void> {
+    assert(isSameOwner(this.owner, state.head.owner), 'a follower changes only the replica of its owner')
     const { filling, history } = state.head
     const fork = forkOf(state.head)
     // Another tab has found it. The next connection of this one gets the same verdict, or lifts it.

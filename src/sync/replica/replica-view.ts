@@ -16,6 +16,7 @@ import { type Executed, executedRow } from '../protocol/replicated-rows.ts'
 import { type Head, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './replica-layout.ts'
 import { ReplicaWatches } from './replica-watches.ts'
 import { locally, type StoredReplica } from './stored-replica.ts'
+import { assert } from '../../base/assert.ts'
 
 /** A snapshot of the store, and the side to read in it. */
 interface Place {
@@ -127,12 +128,13 @@ export class ReplicaView {
       this.getMany(first, name),
       this.page({ ...request, keysOnly: keysOnly && follow === undefined }, name),
     ])
-    const { entries } = page!
-    if (follow === undefined) return { ...page!, entries: together(before!, entries) }
+    assert(before !== undefined && page !== undefined, 'a snapshot outlasts its generation')
+    const { entries } = page
+    if (follow === undefined) return { ...page, entries: together(before, entries) }
     const keys: Uint8Array[] = []
     for (const reader = new EntryReader(entries); reader.next(); )
       keys.push(concatBytes(follow, reader.bytes.subarray(reader.valueFrom, reader.valueTo)))
-    return { ...page!, entries: together(before!, (await this.getMany(keys, name))!), last: lastOf(entries) }
+    return { ...page, entries: together(before, (await this.getMany(keys, name))!), last: lastOf(entries) }
   }
 
   /**

@@ -10,6 +10,7 @@ import type { OutgoingWrite } from '../client/pending-requests.ts'
 import { streamOfWrites } from '../client/transport.ts'
 import { deltaBytesMin, encodeManifest, toPayload, writeBase } from '../protocol/payload.ts'
 import { encodeRequest, type UploadRequest } from '../protocol/requests.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface SenderHost {
   readonly link: HostLink
@@ -64,6 +65,7 @@ export class UploadSender {
     const [parts, serial] = [partsOf(bytes), ++this.uploads]
     const manifest = encodeManifest(parts)
     const waiting: OutgoingWrite[] = []
+    assert(this.waiting === undefined, 'one upload at a time asks for its missing parts')
     this.waiting = waiting
     const isDecided = decided()
     const { flags } = await link.ask('missing', number => ({ type: 'upload', number, isDraft, isBase, manifest }), {

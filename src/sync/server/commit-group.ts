@@ -13,6 +13,7 @@ import { type CallRequest, idempotencyKeyIn, isDraft, type WriteRequest } from '
 import { isCatalog, isRow } from '../protocol/rows.ts'
 import { isLight } from './decoded-load.ts'
 import type { RightsWatch } from './rights-watch.ts'
+import { assert } from '../../base/assert.ts'
 
 const bytesMax = 512 * 1024
 const keysMax = 4_000
@@ -56,6 +57,7 @@ export class CommitGroup {
   }
 
   add(nested: CoreTransaction, request: WriteRequest | CallRequest): void {
+    assert(this.isOpen, 'ORDER3: no write joins a closed group')
     const changes = nested.writes.ops.map(op => ({ op, isChange: true }))
     this.tx.writes.setAll(changes, nested.writes.additions)
     this.count(nested, request)

@@ -51,6 +51,7 @@ import type { SealedRows } from './sealed-rows.ts'
 import type { WriteAnswer } from './stored-outcomes.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
 import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
@@ -187,6 +188,7 @@ export class GuestWrites {
     const written = this.order.last
       .then(() => writing.places.run(tenant, work))
       .finally(() => {
+        assert(writing.count > 0 && this.order.pending > 0, 'a write counts until it ends')
         writing.count--
         this.order.pending--
       })

@@ -2,6 +2,7 @@
 import type { Cancel, Clock } from '../../platform.ts'
 import { writeBase } from '../protocol/payload.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface HeldHost {
   readonly clock: Pick<Clock, 'after'>
@@ -20,6 +21,7 @@ export class Held<T> {
 
   /** Counts the bytes towards `memoryBytes`, and starts the time anew. */
   set(value: T | undefined, bytes = 0): void {
+    assert(value !== undefined || bytes === 0, 'only a value that expires counts as memory')
     this.cancel?.()
     this.host.memory.add(bytes - this.bytes)
     this.value = value

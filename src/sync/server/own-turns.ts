@@ -50,6 +50,7 @@ export class OwnTurns {
   }
 
   private round(): void {
+    assert(this.finished === undefined, 'rounds do not overlap')
     const finished: (() => void)[] = []
     this.finished = finished
     let running: { readonly turn: Turn; readonly beganMs: number } | undefined

@@ -8,6 +8,7 @@ import type { Clock } from '../../platform.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'
+import { assert } from '../../base/assert.ts'
 
 /** The most snapshots retained for scans and cursors. The oldest is released for a new one. */
 const scansMax = 8
@@ -36,6 +37,7 @@ export class RetainedSnapshots {
 
   /** Shares the limit with the guest's other connections. Call it before the first `hold`. */
   countIn(places: SnapshotPlaces, timeouts: Pick<Clock, 'after'>): void {
+    assert(this.kept.size === 0, 'a snapshot frees its place where it took it')
     this.timeouts = timeouts
     this.places = places
   }

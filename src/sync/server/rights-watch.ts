@@ -38,6 +38,7 @@ import { isSettled, noRights, type ReadRule, undecided } from '../rules/read-rul
 import type { Rules } from '../rules/rules.ts'
 import { rulesRow } from './guest-rows.ts'
 import { RightsHistory, type Span, unchangedSince } from './rights-history.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface RightsHost {
   readonly core: Data
@@ -246,6 +247,7 @@ export class RightsWatch {
   private async untilChanged({ version, rights, ranges }: Run): Promise<'changed' | 'retry'> {
     const { core } = this.host
     const watch = await core.watch({ ranges, since: versionOf(version as never), timeoutMs: timeoutMsDefault })
+    assert(this.watch === undefined, 'one watch at a time follows the reads of a rule')
     this.watch = watch
     let isDue = false
     const again = (): void => {

@@ -44,6 +44,7 @@ import type { MemoryAccount, MessageMemory } from './fair/message-memory.ts'
 import { anonymous } from './fair/tenants.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import type { Caller, Destination, Entrant, GuestLink, Inside } from './way-in.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface HandshakeGateway {
   readonly clock: Pick<Clock, 'now' | 'after'>
@@ -221,6 +222,7 @@ export class ServerHandshake {
   }
 
   private leave(next: State): void {
+    assert(this.state.type !== 'inside', 'a session never gives its connection back')
     this.state = next
     this.cancelDeadline()
     this.onLeft()

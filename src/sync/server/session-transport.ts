@@ -7,6 +7,7 @@ import { windowBytes } from '../protocol/send-window.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
 import { SentValues } from './sent-values.ts'
 import type { GuestLink } from './way-in.ts'
+import { assert } from '../../base/assert.ts'
 
 export class SessionTransport {
   readonly timeouts: PausableClock
@@ -61,6 +62,7 @@ export class SessionTransport {
         this.chunks = new Chunks({ clock, timeouts, write, messageBytesMax: message.messageBytes })
       return bytes.length
     }
+    assert(message.type !== 'welcome', 'a session is welcomed once')
     // A client reads nothing after a refusal.
     if (message.type === 'refused') chunks.close()
     const indexed = message.type === 'answer' ? this.values.indexed(message.answer, bytes) : undefined

@@ -15,6 +15,7 @@ import type { Cursor, Data } from '../../core-ports/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
+import { assert } from '../../base/assert.ts'
 
 const startMs = 5_000
 /** Guests ask much more often, unless they have received too much. */
@@ -139,6 +140,7 @@ class Feed {
   }
 
   from(number: number): readonly Piece[] {
+    assert(number >= this.first && number <= this.next, 'a watch reads only what its feed keeps')
     return this.pieces.slice(number - this.first)
   }
 
@@ -152,6 +154,7 @@ class Feed {
   }
 
   leave(): void {
+    assert(this.users > 0, 'a watch leaves its feed once')
     if (--this.users === 0) this.end(new HarmonyError('CLOSED', 'this watch has ended'))
   }
 
@@ -205,6 +208,7 @@ class Feed {
     }
     this.first += old
     if (old > 0) this.pieces.splice(0, old)
+    assert(this.pieces.length > 0 || this.bytes === 0, 'a feed without commits holds no memory')
     if (this.packed !== undefined && this.packed.from < this.first) this.packed = undefined
   }
 

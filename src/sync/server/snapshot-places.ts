@@ -2,6 +2,7 @@
 import type { Clock } from '../../platform.ts'
 import { overLimit } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
+import { assert } from '../../base/assert.ts'
 
 /** Shorter than the default time-out of a call, so that the caller hears of the limit. */
 const waitMs = 5_000
@@ -19,6 +20,7 @@ export class SnapshotPlaces {
   async take(timeouts: Pick<Clock, 'after'>): Promise<void> {
     const { snapshots, requestsBurst } = this.limits
     if (this.taken < snapshots) {
+      assert(this.waiting.size === 0, 'no request waits while a place is free')
       this.taken++
       return
     }
@@ -40,6 +42,7 @@ export class SnapshotPlaces {
 
   /** The request that has waited longest gets the place. */
   free(): void {
+    assert(this.taken > 0, 'a place is freed once')
     const [grant] = this.waiting
     if (grant === undefined) this.taken--
     else grant()

@@ -40,6 +40,7 @@ import {
   trimOutcomes,
   type WriteAnswer,
 } from './stored-outcomes.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface PendingWrite {
   readonly request: WriteRequest | CallRequest
@@ -207,6 +208,7 @@ export class WriteLedger {
   private nextTab(open: Unacknowledged | undefined): VisitorTab {
     const { tx, tab, run, serial, day } = this
     const { visitor } = this.author
+    assert(serial !== undefined || tab !== undefined, 'the record of a tab begins with a write')
     const watermark = serial === undefined || serial < (tab?.serial ?? 0) ? tab! : { run, serial, at: 0 }
     const acknowledged = Math.max(open?.acknowledged ?? 0, tab?.acknowledged ?? 0)
     const max = open === undefined ? 0 : 2 * writeWindowOf(this.host.limits)

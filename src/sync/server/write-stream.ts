@@ -16,6 +16,7 @@ import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Backlog, GuestWrites } from './guest-writes.ts'
 import { type StoredOutcome, storedOutcome, type WriteAnswer } from './stored-outcomes.ts'
 import type { PendingWrite } from './write-ledger.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface StreamHost {
   readonly clock: Pick<Clock, 'now' | 'after'>
@@ -127,8 +128,10 @@ export class WriteStream implements Backlog {
   }
 
   private async work(): Promise<void> {
+    assert(this.state === 'idle', 'a stream decides one write at a time')
     this.state = 'running'
     while (this.queue.length > 0) for (const answer of await this.decide(this.queue[0]!)) this.answerFirst(answer)
+    assert(this.bytes === 0, 'a stream without writes holds no memory')
     if (this.state === 'running') this.state = 'idle'
   }
 
@@ -182,6 +185,7 @@ export class WriteStream implements Backlog {
   }
 
   private sleep(ms: number, isDue: () => boolean): Promise<void> {
+    assert(this.sleeper === undefined, 'only the first write of a stream waits')
     return new Promise(resolve => {
       const wake = (): void => {
         cancel()

@@ -7,6 +7,7 @@ import { type Claim, Shares, type Tenant } from '../../../base/shares.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { type ForGuest, overLimit } from '../../protocol/errors.ts'
 import { userOf } from './tenants.ts'
+import { assert } from '../../../base/assert.ts'
 
 const waitMs = 500
 
@@ -32,6 +33,7 @@ export class Admissions {
     const nowMs = clock.now()
     const refusal = () => overLimit('handshakesPerSecond', `the host admits ${perSecond} guests a second`)
     while (byAge.length > 0 && byAge[0]!.item <= nowMs - 1_000) recent.delete(byAge.shift()!)
+    assert(recent.total === byAge.length, 'each recent request counts once')
     const hasWaiter = waiting.amountOf(userOf(tenant)) > 0
     const isWithinShare = recent.amountOf(tenant) + 1 <= perSecond * recent.shareOf(tenant)
     // Each user may have one waiter, so that it gets what others leave of their shares.

@@ -6,6 +6,7 @@
 import { Shares, type Tenant } from '../../../base/shares.ts'
 import type { Clock } from '../../../platform.ts'
 import { userOf } from './tenants.ts'
+import { assert } from '../../../base/assert.ts'
 
 /** Shorter than the default timeout of a call, so that the caller hears of the limit. */
 const waitMs = 8_000
@@ -42,6 +43,7 @@ export class FairSemaphore {
   }
 
   private async hold<T>(tenant: Tenant, work: () => Promise<T>, amount: number): Promise<T> {
+    assert(this.fits(amount), 'work above the capacity runs alone')
     const claim = this.held.add(tenant, undefined, amount)
     try {
       return await work()
