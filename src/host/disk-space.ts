@@ -14,7 +14,7 @@ const freeBytesMin = 1024 * 1024
 
 export class DiskSpace {
   /** The registry and the local list. They also meet quotas that `freeBytes` does not show. */
-  readonly stores: LocalCore[] = []
+  readonly stores: Pick<LocalCore, 'isOutOfSpace'>[] = []
   private readonly disk: HostDisk
   private readonly report: (error: HarmonyError) => void
   /** `paused`: a store was refused a write, and needs `probeBytes` to continue. */

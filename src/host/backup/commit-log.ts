@@ -13,6 +13,8 @@ import { within } from './waits.ts'
 /** A replica that stops never answers. */
 const readMsMax = 10_000
 
+export type LogSource = Pick<LocalCore, 'peer' | 'clock'>
+
 interface Gathered {
   readonly commits: readonly SavedCommit[]
   readonly through: Index
@@ -21,9 +23,9 @@ interface Gathered {
 }
 
 export class CommitLog {
-  private readonly core: LocalCore
+  private readonly core: LogSource
 
-  constructor(core: LocalCore) {
+  constructor(core: LogSource) {
     this.core = core
   }
 

@@ -19,14 +19,13 @@ import { hexEncode } from '../../base/hex.ts'
 import { type Index, index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
-import type { CoreSnapshot } from '../../core-ports/ports.ts'
-import type { LocalCore } from '../../peer-core/local-core.ts'
+import type { Backend, CoreSnapshot } from '../../core-ports/ports.ts'
 import type { Cancel, Random } from '../../platform.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import { intervalMsDefault } from './backup-host.ts'
 import { uploadBase } from './base.ts'
 import { encodeCommits } from './changes.ts'
-import { CommitLog } from './commit-log.ts'
+import { CommitLog, type LogSource } from './commit-log.ts'
 import type { Damage } from './damage.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import { filledRow } from './fill.ts'
@@ -57,7 +56,7 @@ export interface UploaderHost {
   /** For messages: the registry, or the room with its name. */
   readonly what: string
   /** Opened with `keepsLog`. */
-  readonly core: LocalCore
+  readonly core: Backend & LogSource
   /** The bucket is known to have all that the room had when it was opened. */
   readonly wasSaved: boolean
   /** No other host can be relied on to save the room (SAVE16). */

@@ -26,6 +26,7 @@ import { registryFolder, roomFolder } from './names.ts'
 import { replay } from './replay.ts'
 import { survey } from './survey.ts'
 import { forEachOf } from './waits.ts'
+import type { Data } from '../../core-ports/ports.ts'
 
 const roomsAtOnce = 8
 const pollMs = 500
@@ -44,7 +45,7 @@ interface Store {
   readonly row: RoomRow | undefined
   readonly what: string
   readonly folder: string
-  readonly core: LocalCore
+  readonly core: Data & Pick<LocalCore, 'peer' | 'clock' | 'isStopped'>
 }
 
 export class Verification {
