@@ -1,6 +1,5 @@
 /** `Database.export()`: one state as a stream, read page by page. */
 
-import type { AbortSignalLike, ExportOptions } from '../api/types.ts'
 import type { ByteRange } from '../base/bytes.ts'
 import { clusterId, timestamp } from '../base/ids.ts'
 import { encodeText } from '../base/text.ts'
@@ -14,13 +13,13 @@ import {
 } from '../core-ports/backup-rows.ts'
 import { EntryReader, lastKey } from '../core-ports/entries.ts'
 import { aborted } from '../core-ports/options.ts'
-import type { Backend, CorePage, CoreReadOptions, CoreSnapshot, Data } from '../core-ports/ports.ts'
+import type { CorePage, CoreReadOptions, Data } from '../core-ports/ports.ts'
 import { releaseStates, type SavedState, takeStates } from '../core-ports/space-snapshots.ts'
+import type { Chunked } from '../database/backup/stream-of.ts'
+import type { Exporting } from '../database/transfers.ts'
 import { parseVersion } from '../raft-group/versioned.ts'
 import { PieceWriter } from './format.ts'
-import type { Chunked } from '../database/backup/stream-of.ts'
 import { emptyLine, LineWriter } from './text.ts'
-import type { Exporting } from '../database/transfers.ts'
 
 /** A page ends earlier if its entries are large. Small pages keep a busy peer responsive. */
 const pageEntries = 2_000

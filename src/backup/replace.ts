@@ -15,13 +15,7 @@ import { aborted, readDefaults, shownKey, transferMs } from '../core-ports/optio
 import { onlyOf } from '../core-ports/own-row.ts'
 import type { CoreOp } from '../core-ports/ports.ts'
 import { withoutOlderBlocks } from '../core-ports/replacement/blocks.ts'
-import {
-  closingOps,
-  deletionOf,
-  Replacement,
-  rowsIn,
-  writeTimeoutMs,
-} from '../core-ports/replacement/replacement.ts'
+import { closingOps, deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../core-ports/replacement/replacement.ts'
 import {
   chunkBytes,
   encodePart,
@@ -33,10 +27,10 @@ import {
 } from '../core-ports/replacement/rows.ts'
 import { spaceNames } from '../core-ports/space-snapshots.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
-import { parseVersion } from '../raft-group/versioned.ts'
-import { untilShown } from '../database/live-query-registry.ts'
-import { rowBytesOf } from './check.ts'
 import type { Importing } from '../database/backup/importing.ts'
+import { untilShown } from '../database/live-query-registry.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
+import { rowBytesOf } from './check.ts'
 import { patiently } from './patiently.ts'
 import type { Batch, Source } from './source.ts'
 import { assertWitnessSpace } from './witness-space.ts'

@@ -9,12 +9,7 @@ import { crc32c } from '../base/checksum.ts'
 import { HarmonyError, isHarmonyError, unwrap } from '../base/errors.ts'
 import { KeyMap } from '../base/key-map.ts'
 import { decodeText } from '../base/text.ts'
-import {
-  DocumentReader,
-  type DocumentRecord,
-  type DocumentRows,
-  DocumentWriter,
-} from '../collections/transfer/text.ts'
+import { DocumentReader, type DocumentRecord, type DocumentRows, DocumentWriter } from '../collections/transfer/text.ts'
 import { blockPrefixBytes, isBlock, isUsers } from '../core-ports/backup-rows.ts'
 import { decodeKey, encodeKey } from '../core-ports/encoding/key.ts'
 import { decodeValue } from '../core-ports/encoding/value-decode.ts'

@@ -677,7 +677,18 @@ export interface ReplicaStore extends Backend, Spaces, CrossSpace {}
  * All ports of a peer. Its `SpaceCore` is that of the database itself. Only code that implements,
  * opens or serves a whole core names this type. Other code names the ports that it uses.
  */
-export interface Core extends Backend, SpaceCore, Spaces, CrossSpace, Joining, Membership, Witnessing, Levels, Maintenance, Merging, MergeConflicts {
+export interface Core
+  extends Backend,
+    SpaceCore,
+    Spaces,
+    CrossSpace,
+    Joining,
+    Membership,
+    Witnessing,
+    Levels,
+    Maintenance,
+    Merging,
+    MergeConflicts {
   readonly isPeer: true
   /** The same data, for calls that must not keep the process running. Only in Node. */
   readonly background?: Backend

@@ -5,9 +5,10 @@
  *       batch of one of its keys waits for its answer, or the repetition would overtake that.
  *       Writes with additions do not wait for each other: they would take a round trip each.
  */
+
+import { assert } from '../base/assert.ts'
 import { keyText } from '../base/key-map.ts'
 import type { CoreOp, CoreWrite } from '../core-ports/ports.ts'
-import { assert } from '../base/assert.ts'
 
 interface Unanswered {
   readonly text: string

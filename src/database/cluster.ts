@@ -25,7 +25,16 @@ import { formerOf } from '../core-ports/link.ts'
 import { linkNames, optionsOf } from '../core-ports/option-names.ts'
 import { invalid, oneOf, shown } from '../core-ports/options.ts'
 import { asPeer, forbiddenToGuests } from '../core-ports/peers-only.ts'
-import type { Backend, CoreOrder, Data, Joining, Maintenance, Membership, StatusSnapshot, Witnessing } from '../core-ports/ports.ts'
+import type {
+  Backend,
+  CoreOrder,
+  Data,
+  Joining,
+  Maintenance,
+  Membership,
+  StatusSnapshot,
+  Witnessing,
+} from '../core-ports/ports.ts'
 import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'

@@ -276,7 +276,8 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
       const close = (): Promise<void> =>
         (isKept ? untilDelayedWritesEnd(core) : undefined)?.then(() => core.close()) ?? core.close()
       // A peer that cannot leave closes all the same.
-      const closeCore = (): Promise<void> => (leave && isPeer<Joining>(core) ? core.leave().then(close, close) : close())
+      const closeCore = (): Promise<void> =>
+        leave && isPeer<Joining>(core) ? core.leave().then(close, close) : close()
       const before = [
         this.ownPresence?.close(),
         this.runner?.stop(),

@@ -57,7 +57,17 @@ import {
 } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
-import type { Backend, CoreOp, CoreReadOptions, CoreScan, CoreSnapshot, CoreWrite, CoreWritten, Data, PastVersions } from '../core-ports/ports.ts'
+import type {
+  Backend,
+  CoreOp,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWrite,
+  CoreWritten,
+  Data,
+  PastVersions,
+} from '../core-ports/ports.ts'
 import type { Addition, Integer } from '../raft-group/additions/addition.ts'
 import { headBytes } from '../raft-group/versioned.ts'
 import { unlessAborted } from './abort.ts'

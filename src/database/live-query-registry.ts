@@ -3,6 +3,7 @@
  * date, can be loaded with the first one.
  */
 
+import { assert } from '../base/assert.ts'
 import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
@@ -15,7 +16,6 @@ import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import { type LiveQuery, type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
-import { assert } from '../base/assert.ts'
 
 /** What keeps the results of one space up to date. */
 export interface LivePage extends Screen {

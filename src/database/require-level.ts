@@ -1,6 +1,7 @@
 /** Raises the level of a room before a write in a newer format (`base/levels.ts`). */
-import type { Data, Levels } from '../core-ports/ports.ts'
+
 import { assert } from '../base/assert.ts'
+import type { Data, Levels } from '../core-ports/ports.ts'
 
 /** As `Levels.requireLevel`. */
 export type RequireLevel = Levels['requireLevel']
@@ -10,7 +11,11 @@ export type RequireLevel = Levels['requireLevel']
  * @param database The core of the database itself, not that of a space.
  * @throws As `Levels.requireLevel`.
  */
-export async function requireLevelIn(database: Data & Partial<Levels>, level: number, timeoutMs: number): Promise<void> {
+export async function requireLevelIn(
+  database: Data & Partial<Levels>,
+  level: number,
+  timeoutMs: number,
+): Promise<void> {
   if (level <= 1 || !database.isPeer) return
   assert(database.requireLevel !== undefined, 'a space has no level of its own')
   await database.requireLevel(level, timeoutMs)

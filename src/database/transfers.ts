@@ -3,7 +3,7 @@
  * it lies above this layer, and `assembly/` passes it in.
  */
 import type { AbortSignalLike, Database, ExportOptions, MergeConflict } from '../api/types.ts'
-import type { ByteRange } from '../core-ports/encoding/range.ts'
+import type { ByteRange } from '../base/bytes.ts'
 import type { Item, MergeBatch } from '../core-ports/merge-batch.ts'
 import type { Backend, CoreReadOptions, CoreSnapshot, Data, MergeConflicts, Merging } from '../core-ports/ports.ts'
 import type { Importing } from './backup/importing.ts'

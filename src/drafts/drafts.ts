@@ -4,6 +4,7 @@
  */
 
 import type { Database, DatabaseEvent, Draft, Live } from '../api/types.ts'
+import { createDatabase } from '../assembly/create-database.ts'
 import { type InContext, inEmptyContext, outsideScope } from '../base/async-context.ts'
 import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
@@ -16,7 +17,6 @@ import { hasPassed } from '../core-ports/serial-gaps.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { outsideCore } from '../database/callbacks.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
-import { createDatabase } from '../assembly/create-database.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import { untilShown } from '../database/live-query-registry.ts'
 import { type InnerCall, innerCall } from '../database/transaction/inner-writes.ts'
@@ -179,7 +179,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       saveDefaults: call => this.saveDefaults(call),
       onForeseen: () => this.tell(),
       // Transactions use nothing else of a core.
-      over: state => createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
+      over: state =>
+        createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(core, collections?.draftTargets(), this.previewHost)
     for (const draft of stored) this.index(this.callOf(draft, false))

@@ -1,6 +1,8 @@
 /** One room from its wake to its sleep: its database, its limits, and its services. */
 
 import type { Database, DatabaseEvent } from '../api/types.ts'
+import { transfers } from '../assembly/transfers.ts'
+import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { markPermanent } from '../base/permanent-damage.ts'
 import { collectionLayer } from '../collections/layer.ts'
@@ -32,8 +34,6 @@ import { RoomCore, RoomDatabase } from './room-core.ts'
 import type { RoomLimits } from './types.ts'
 import { outdatedSchema, type UsedVersions } from './used-versions.ts'
 import { WriteLimits } from './write-limits.ts'
-import { transfers } from '../assembly/transfers.ts'
-import { assert } from '../base/assert.ts'
 
 export interface RoomHost {
   readonly platform: HostPlatform

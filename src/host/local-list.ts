@@ -20,9 +20,9 @@
  */
 
 import type { Database, Op } from '../api/types.ts'
+import { createDatabase } from '../assembly/create-database.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import { createDatabase } from '../assembly/create-database.ts'
 import type { LocalCore } from '../peer-core/local-core.ts'
 import type { Cancel, Clock, Directory } from '../platform.ts'
 import type { HostPlatform, RoomPlace } from './ports.ts'

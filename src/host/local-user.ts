@@ -3,6 +3,7 @@
  * member gets no replica, because the room is at hand.
  */
 import type { Database, Who } from '../api/types.ts'
+import { assemble } from '../assembly/assemble.ts'
 import { unwrap } from '../base/errors.ts'
 import { peerId } from '../base/ids.ts'
 import { collectionLayer } from '../collections/layer.ts'
@@ -10,7 +11,6 @@ import { decodeValue } from '../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../core-ports/encoding/value-encode.ts'
 import { optionsOf } from '../core-ports/option-names.ts'
 import { invalid, record, shown } from '../core-ports/options.ts'
-import { assemble } from '../assembly/assemble.ts'
 import { createLivePage } from '../live/live-page.ts'
 import { GuestCore } from '../sync/client/guest-core.ts'
 import { LocalSocket } from '../sync/server/local-socket.ts'

@@ -16,9 +16,9 @@
  */
 
 import type { Database, Entry, Op, ReadOptions, Transaction, WatchEvent } from '../api/types.ts'
+import { createDatabase } from '../assembly/create-database.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { pause } from '../core-ports/pause.ts'
-import { createDatabase } from '../assembly/create-database.ts'
 import type { LocalCore } from '../peer-core/local-core.ts'
 import { isTransient, LimitError } from '../sync/protocol/errors.ts'
 import { fingerprintOf, type HostKeys } from './host-keys.ts'

@@ -16,6 +16,7 @@
  */
 
 import type { Who } from '../api/types.ts'
+import { assert } from '../base/assert.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { generateSecret } from '../base/secret.ts'
 import type { Tenant } from '../base/shares.ts'
@@ -32,7 +33,6 @@ import { markerOf } from './marker.ts'
 import type { AwakeRoom, Hold, RoomRow } from './ports.ts'
 import { isSameCreation, isUnsure, type OnReplaced, type Registry } from './registry.ts'
 import type { HostLimits } from './types.ts'
-import { assert } from '../base/assert.ts'
 
 export interface Creation
   extends Partial<Pick<RoomRow, 'limits' | 'labels' | 'creator' | 'timersPaused' | 'continues'>> {

@@ -6,6 +6,7 @@
  *       on. Beyond `writesPerSecond`, a write fails with a retryable TIMEOUT.
  */
 
+import { assert } from '../base/assert.ts'
 import { Budget } from '../base/budget.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
@@ -21,7 +22,6 @@ import { LimitError } from '../sync/protocol/errors.ts'
 import { isKeyResult } from '../sync/server/call-results.ts'
 import { isScheduling, TimerLimit } from './timer-limit.ts'
 import type { RoomLimits } from './types.ts'
-import { assert } from '../base/assert.ts'
 
 export interface WriteLimitsHost {
   readonly local: Pick<LocalCore, 'clock' | 'dataBytes' | 'getMany' | 'scan' | 'snapshot' | 'release'>

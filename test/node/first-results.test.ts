@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { openNodeCore } from '../../platform/node/open.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
 import type { Core, SpaceCore } from '../../src/core-ports/ports.ts'
-import { createDatabase } from '../../src/assembly/create-database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { smallCacheBytes } from '../support/lone-core.ts'
 

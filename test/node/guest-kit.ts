@@ -15,8 +15,8 @@ import type {
   NoNames,
   OpenOptions,
 } from '../../src/api/types.ts'
-import type { Core } from '../../src/core-ports/ports.ts'
 import { createDatabase } from '../../src/assembly/create-database.ts'
+import type { Core } from '../../src/core-ports/ports.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { openLoneCore } from '../support/lone-core.ts'

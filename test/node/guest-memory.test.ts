@@ -2,9 +2,9 @@
 
 import { expect, it } from 'vitest'
 import { nextTurn, nodeClock, nodeRandom } from '../../platform/node/host.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { encodeRange } from '../../src/core-ports/encoding/range.ts'
 import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
-import { createDatabase } from '../../src/assembly/create-database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { openGuestCore, type SocketEvents } from '../../src/sync/client/guest-core.ts'
 import { GuestHost } from '../../src/sync/server/guest-host.ts'

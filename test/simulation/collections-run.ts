@@ -7,6 +7,7 @@
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Collection, Document } from '../../src/api/collection-types.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { hexEncode } from '../../src/base/hex.ts'
@@ -20,7 +21,6 @@ import { EntryReader } from '../../src/core-ports/entries.ts'
 import { readDefaults } from '../../src/core-ports/options.ts'
 import type { Cursor, SpaceCore } from '../../src/core-ports/ports.ts'
 import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
-import { createDatabase } from '../../src/assembly/create-database.ts'
 
 const fields = { id: z.number(), mail: z.string().optional(), done: z.boolean(), seat: z.number() }
 const key = 'id'

@@ -4,9 +4,9 @@
  */
 import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
 import type { CollectionDefinitions, Database, NoNames } from '../../src/api/types.ts'
+import { createDatabase } from '../../src/assembly/create-database.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import { createDatabase } from '../../src/assembly/create-database.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
 import { makeIdentity } from '../../src/mesh/identity.ts'

@@ -4,7 +4,6 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import type { Core } from '../../src/core-ports/ports.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
 import { spaceRefOf } from '../../src/database/space-ref.ts'
 import {

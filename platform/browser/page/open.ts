@@ -23,11 +23,11 @@ import type {
   HostedOptions,
   OpenOptions,
 } from '../../../src/api/types.ts'
+import { type Assembly, assemble } from '../../../src/assembly/assemble.ts'
 import { HarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { shareDecodedBlobs } from '../../../src/core-ports/encoding/blobs.ts'
 import type { GivenJoin } from '../../../src/core-ports/join-options.ts'
 import type { Backend } from '../../../src/core-ports/ports.ts'
-import { type Assembly, assemble } from '../../../src/assembly/assemble.ts'
 import { outsideCore } from '../../../src/database/callbacks.ts'
 import { type CoreDatabase, deletionWarning } from '../../../src/database/core-database.ts'
 import { roomOfDrafts } from '../../../src/database/joins.ts'

@@ -4,7 +4,7 @@
  */
 
 import { type HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import type { ReplicaStore, DatabaseEvent } from '../../../src/index.ts'
+import type { DatabaseEvent, ReplicaStore } from '../../../src/index.ts'
 import type { Directory } from '../../../src/platform.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
 import type { Replica, ReplicaHost } from '../../../src/sync/replica/replica.ts'

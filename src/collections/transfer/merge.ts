@@ -3,7 +3,7 @@
  * are in `peer-core/merge/staging.ts`. This file is loaded with the first merge.
  */
 
-import type { Database, MergeConflict } from '../../api/types.ts'
+import type { MergeConflict } from '../../api/types.ts'
 import { outsideScope } from '../../base/async-context.ts'
 import { partsOf } from '../../core-ports/encoding/key.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
@@ -17,16 +17,15 @@ import {
 import { encodeWatermark, type Watermark, watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
-import type { Data, MergeConflicts, Merging } from '../../core-ports/ports.ts'
+import type { MergeConflicts } from '../../core-ports/ports.ts'
 import { type TimerRow, timerIdOf } from '../../core-ports/timer-rows.ts'
-import type { DeclaredCollection } from '../../database/collection-layer.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import type { Adding } from '../../database/transfers.ts'
 import type { StoredCollection } from '../format/catalog.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { finishBranch, repeatDeletions, withSpace } from './deletions.ts'
 import { assertSameRoom, type ForkedMerge, noteRefusals } from './forked-merge.ts'
 import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, timeoutMs } from './items.ts'
-import type { Adding } from '../../database/transfers.ts'
 
 /**
  * Adds the next batch, or ends the merge.
@@ -117,11 +116,7 @@ function rejectedBy(error: unknown, batch: PlacedBatch, outcomes: readonly Outco
 }
 
 /** @param item One with a refusal. */
-export function conflictOf(
-  core: MergeConflicts,
-  batch: MergeBatch,
-  { key, value, refusal }: Item,
-): MergeConflict {
+export function conflictOf(core: MergeConflicts, batch: MergeBatch, { key, value, refusal }: Item): MergeConflict {
   const { name, code, message } = refusal!
   const space = batch.space.length === 0 ? undefined : partsOf(batch.space)
   const common = { space, code, message, dismiss: () => core.dismissConflict(name) }

@@ -9,12 +9,11 @@ import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core-p
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Backend, Data } from '../../core-ports/ports.ts'
 import type { ReadFallback } from '../reader.ts'
+import type { TransferLayer } from '../transfers.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
 import { streamOf } from './stream-of.ts'
-import type { TransferLayer } from '../transfers.ts'
 
 const formats = ['binary', 'jsonl'] as const
-
 
 /**
  * @param whole The database, if all its spaces are exported.

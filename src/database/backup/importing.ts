@@ -2,9 +2,9 @@
 import type { AbortSignalLike, ImportProgress } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import type { CrossSpace, Data, Preparing, Spaces, Witnessing } from '../../core-ports/ports.ts'
+import type { DeclaredCollection } from '../collection-layer.ts'
 import type { RequireLevel } from '../require-level.ts'
 import type { OpenSpool } from './spool.ts'
-import type { DeclaredCollection } from '../collection-layer.ts'
 
 export type ImportingDatabase = Data & Spaces & CrossSpace & Witnessing
 

@@ -5,6 +5,7 @@
  */
 
 import type { Database, MergeConflict, Merged } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
@@ -16,8 +17,6 @@ import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
 import { untilShown } from '../live-query-registry.ts'
 import type { MergeWork } from './hosted.ts'
-import { assert } from '../../base/assert.ts'
-
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
 /** How long the caller of a join waits while no batch can be added. */
@@ -179,9 +178,9 @@ export class Merges {
         if (core.merging !== undefined)
           await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
         else {
-const { addBatch } = await layers.transfers.loadMerge()
-await addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared })
-}
+          const { addBatch } = await layers.transfers.loadMerge()
+          await addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared })
+        }
         onProgress()
       }
     }

@@ -12,6 +12,7 @@
  */
 
 import type { AbortSignalLike, Committed, Isolation } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
@@ -25,7 +26,6 @@ import type { SpaceRef } from '../space-ref.ts'
 import type { SpaceSnapshot } from './attempt.ts'
 import type { OwnWrites } from './own-writes.ts'
 import type { TransactionReads } from './transaction-reads.ts'
-import { assert } from '../../base/assert.ts'
 
 /** What the transaction did in one space. */
 export interface DonePart {
@@ -56,7 +56,10 @@ export async function commitAcross(
   const parts = all.filter(isUsed)
   const touched = isUsed(own) ? [own, ...parts] : parts
   const { database } = home.ref
-  assert(others.every(({ ref }) => ref.database === database), 'a commit stays within one database')
+  assert(
+    others.every(({ ref }) => ref.database === database),
+    'a commit stays within one database',
+  )
   if (!touched.some(hasChanges)) {
     await assertOneMoment([home, ...others], touched, { isolation, timeoutMs })
     return { version: readVersion }
@@ -140,7 +143,10 @@ export async function momentOf(
 async function takeMoment(refs: readonly SpaceRef[], deadlineMs: number): Promise<readonly SpaceSnapshot[]> {
   const [{ database }] = refs as [SpaceRef]
   const names = refs.flatMap(({ name }) => (name === '' ? [] : keyOfText(name)))
-  const found = await asPeer<CrossSpace>(database, 'use spaces').moment(names, Math.max(1, deadlineMs - database.clock.now()))
+  const found = await asPeer<CrossSpace>(database, 'use spaces').moment(
+    names,
+    Math.max(1, deadlineMs - database.clock.now()),
+  )
   return found.flatMap(({ space, state }) => {
     const ref = refs.find(({ name }) => name === (space === undefined ? '' : keyText(space)))
     if (ref !== undefined) return { ref, state }

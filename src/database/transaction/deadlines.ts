@@ -3,8 +3,9 @@
  * for each would cost more than it is worth. They are kept in an array instead of a set, for the
  * reason given in `base/serial-window.ts`.
  */
-import type { Cancel, Clock } from '../../platform.ts'
+
 import { assert } from '../../base/assert.ts'
+import type { Cancel, Clock } from '../../platform.ts'
 
 export interface Expiring {
   /** In the time of `clock.now`. */

@@ -1,8 +1,9 @@
 /** Combines what a transaction has read with its own writes, which take precedence. */
+
+import { assert } from '../../base/assert.ts'
 import { type ByteRange, compareParts, keySuccessor } from '../../base/bytes.ts'
 import { type EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core-ports/entries.ts'
 import type { CoreOp, CorePage, CoreScan } from '../../core-ports/ports.ts'
-import { assert } from '../../base/assert.ts'
 
 /**
  * `own[i]` is the transaction's write to `keys[i]`, if any. `entries` has the other keys, in order.

@@ -5,12 +5,12 @@
  * the first one, which then prevents deadlocks that no single table can see (LOCK6).
  */
 
+import { assert } from '../../base/assert.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Data, Locking } from '../../core-ports/ports.ts'
 import type { DeadlockPolicy, LockMode } from '../../locks/lock-kinds.ts'
 import { covers, isEmpty, isOneKey, type Span } from '../../locks/spans.ts'
 import type { ReadingTransaction } from './transaction-reads.ts'
-import { assert } from '../../base/assert.ts'
 
 export class OwnLocks {
   /** The same in all attempts of the transaction. 0 until the first lock is granted. */

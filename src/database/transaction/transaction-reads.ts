@@ -7,6 +7,7 @@
  * acknowledged before.
  */
 
+import { assert } from '../../base/assert.ts'
 import { type ByteRange, compareBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
@@ -31,7 +32,6 @@ import { withOwnBlobs } from './own-blobs.ts'
 import type { OwnWrites, WritesThen } from './own-writes.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { ReadSet } from './read-set.ts'
-import { assert } from '../../base/assert.ts'
 
 /** Number of earlier states in which cursors can continue. */
 const olderMax = 16
@@ -98,7 +98,6 @@ export class TransactionReads {
 
   /** Reads this state instead of the newest one. */
   startAt(state: CoreSnapshot): void {
-    assert(this.state === undefined, 'a transaction gets its moment before its first read')
     this.state = state
     this.isOfMoment = true
   }

@@ -31,6 +31,7 @@ import type {
   ReadOptions,
   Transaction,
 } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -55,7 +56,6 @@ import type { Body, InnerCall } from './inner-writes.ts'
 import { OwnLocks } from './own-locks.ts'
 import { SpacePart, TransactionPart, type WholeTransaction } from './space-part.ts'
 import { TransactionReads } from './transaction-reads.ts'
-import { assert } from '../../base/assert.ts'
 
 /** Thousands are created each second, so parts that few transactions need are created on demand. */
 export class CoreTransaction extends TransactionPart implements OpenTransaction, Expiring, WholeTransaction {

@@ -4,6 +4,7 @@
  */
 
 import type { Isolation, Transaction, TransactionOptions } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { retryableConflict } from '../../core-ports/conflicts.ts'
@@ -20,7 +21,6 @@ import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
 import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
 import { CoreTransaction } from './transaction.ts'
-import { assert } from '../../base/assert.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
 const isolations: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']

@@ -3,6 +3,7 @@
  */
 
 import type { AbortSignalLike, Key, Range, WatchBatch, WatchOptions } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
@@ -16,7 +17,6 @@ import { type CoreBatch, unpackBatches } from '../../core-ports/watch-batches.ts
 import { versionOf } from '../../raft-group/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { tooMany } from '../reader.ts'
-import { assert } from '../../base/assert.ts'
 
 /** The most keys that one watch accepts. */
 export const watchKeysMax = 1000

@@ -10,7 +10,18 @@ import { KeyMap, keyText } from '../../base/key-map.ts'
 import { isCacheMiss } from '../../core-ports/cache-miss.ts'
 import { EntryPacker, EntryReader, lastKey, type PackedEntries } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
-import type { CoreContext, CoreOp, CorePage, CoreReadOptions, CoreScan, CoreSnapshot, CoreWrite, Data, Levels, Locking } from '../../core-ports/ports.ts'
+import type {
+  CoreContext,
+  CoreOp,
+  CorePage,
+  CoreReadOptions,
+  CoreScan,
+  CoreSnapshot,
+  CoreWrite,
+  Data,
+  Levels,
+  Locking,
+} from '../../core-ports/ports.ts'
 import { opsOfAdditions } from '../../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
 import { OwnWrites } from '../../database/transaction/own-writes.ts'
@@ -18,18 +29,9 @@ import { byKey } from '../../raft-group/additions/addition.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
-export type TransactionCore = Locking & Levels & Pick<
-  Data,
-  | 'context'
-  | 'isPeer'
-  | 'clock'
-  | 'getMany'
-  | 'scan'
-  | 'snapshot'
-  | 'release'
-  | 'write'
-  | 'statusSnapshot'
->
+export type TransactionCore = Locking &
+  Levels &
+  Pick<Data, 'context' | 'isPeer' | 'clock' | 'getMany' | 'scan' | 'snapshot' | 'release' | 'write' | 'statusSnapshot'>
 
 /** The drafts over the rows that are read. */
 export type Above = Pick<DraftedState, 'writes' | 'trace'>

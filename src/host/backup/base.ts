@@ -1,11 +1,12 @@
 /** A base: an export of a room (`backup/format.ts`), cut into objects. */
+
+import { chunksOfExport } from '../../backup/export.ts'
+import { PieceReader } from '../../backup/format.ts'
+import { Input } from '../../backup/streams.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core-ports/ports.ts'
-import { chunksOfExport } from '../../backup/export.ts'
-import { PieceReader } from '../../backup/format.ts'
-import { Input } from '../../backup/streams.ts'
 import { roomRanges } from './changes.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
 import type { Base } from './names.ts'

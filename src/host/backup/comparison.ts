@@ -4,12 +4,13 @@
  * A base is sorted, so it is merged with a scan of the snapshot. A key that the scan has passed is
  * looked up. Only the keys that differ so far stay in memory: those that changed after the base.
  */
+
+import { pagesIn } from '../../backup/export.ts'
 import { compareBytes, equalBytes } from '../../base/bytes.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreOp, Data } from '../../core-ports/ports.ts'
-import { pagesIn } from '../../backup/export.ts'
 import { roomRanges } from './changes.ts'
 import type { Sink } from './replay.ts'
 

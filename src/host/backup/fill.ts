@@ -1,5 +1,6 @@
 /** Writes a replay into a room that no client uses yet, in batches. */
 
+import { levelOfBatch } from '../../backup/check.ts'
 import { isCatalog, replacingMark } from '../../core-ports/backup-rows.ts'
 import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
@@ -7,7 +8,6 @@ import { keysOf } from '../../core-ports/entries.ts'
 import { readDefaults, transferMs } from '../../core-ports/options.ts'
 import type { CoreOp, Data } from '../../core-ports/ports.ts'
 import { decodeHead, isCommitted, isHead } from '../../core-ports/replacement/rows.ts'
-import { levelOfBatch } from '../../backup/check.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
 import { bytesOf, roomRanges } from './changes.ts'

@@ -13,6 +13,7 @@
  * goes on beside the steps, so that a large one does not hold the changes up.
  */
 
+import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
@@ -34,7 +35,6 @@ import { type Ownership, superseded } from './ownership.ts'
 import { isBaseDue, type Survey, survey, type Weight } from './survey.ts'
 import type { Reserve, UploadLimiter } from './upload-limiter.ts'
 import { Places } from './waits.ts'
-import { assert } from '../../base/assert.ts'
 
 const objectEveryMs = 1000
 /**

@@ -7,6 +7,7 @@ import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { optionsOf } from '../../core-ports/option-names.ts'
 import { invalid, readDefaults, shown } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import type { LocalCore } from '../../peer-core/local-core.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import { isTransient } from '../../sync/protocol/errors.ts'
@@ -26,7 +27,6 @@ import { registryFolder, roomFolder } from './names.ts'
 import { replay } from './replay.ts'
 import { survey } from './survey.ts'
 import { forEachOf } from './waits.ts'
-import type { Data } from '../../core-ports/ports.ts'
 
 const roomsAtOnce = 8
 const pollMs = 500

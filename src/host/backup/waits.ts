@@ -1,7 +1,8 @@
 /** Waits on the host's clock, and limits on how much is under way at once. */
+
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
-import { assert } from '../../base/assert.ts'
 
 type Timers = Pick<Clock, 'after'>
 

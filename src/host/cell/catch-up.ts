@@ -4,10 +4,10 @@
  * `awakeMax` is no failure of the room: all rooms then wait, and the host is not ready.
  */
 
+import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { LimitError } from '../../sync/protocol/errors.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface CatchUpHost {
   readonly clock: Clock

@@ -4,6 +4,8 @@
  * and two peers of a room are linked while both run and their multiplexed connection lasts. Hosts
  * trust each other, because each has the host key, and with it the secret of every room.
  */
+
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { StartMesh } from '../../cluster/peer-types.ts'
@@ -12,7 +14,6 @@ import type { Advert, LinkInfo, LinkQuality, Mesh, MeshCounters, MeshEvents, Sen
 import type { Clock, Lane } from '../../platform.ts'
 import type { MuxConnection } from './mux-connection.ts'
 import type { Channels as Numbers, PeerNews } from './wire.ts'
-import { assert } from '../../base/assert.ts'
 
 interface Link {
   readonly mux: MuxConnection

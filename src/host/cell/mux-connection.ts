@@ -11,13 +11,14 @@
  *       Beats are counted, and not timed: a process that was stalled has not listened either.
  * MUX4  A multiplexed connection ends before it queues more than `queuedBytesMax`.
  */
+
+import { assert } from '../../base/assert.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { decrypt, encrypt, type NoiseSession, noiseTagBytes } from '../../mesh/paths/noise.ts'
 import type { LinkQuality } from '../../mesh/types.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { type Channels, decodeBatch, type Frame, type News, writeFrame } from './wire.ts'
-import { assert } from '../../base/assert.ts'
 
 /** A reliable, ordered connection that keeps the boundaries of messages. */
 export interface CellSocket {

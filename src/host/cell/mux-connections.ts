@@ -15,6 +15,7 @@
  *       of the address that its own list lacks, unless a host is linked at that address.
  */
 
+import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { randomBytes } from '../../base/random.ts'
@@ -24,7 +25,6 @@ import { randomId } from '../../peer-files/store.ts'
 import type { Cancel, Clock, Random } from '../../platform.ts'
 import { type CellSocket, MuxConnection, type MuxEvents, Seals, type SocketEvents } from './mux-connection.ts'
 import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, type Hello, muxVersion } from './wire.ts'
-import { assert } from '../../base/assert.ts'
 
 /** Opens a connection to the host at this address. Messages wait until it is open. */
 export type Dial = (address: string, events: SocketEvents) => CellSocket

@@ -4,6 +4,7 @@
  */
 
 import type { HostedOptions } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { bindContext } from '../../base/async-context.ts'
 import { detailsOf, withDetails } from '../../base/error-details.ts'
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../base/errors.ts'
@@ -36,7 +37,6 @@ import { tokenSource } from './token.ts'
 import { ChunkedTransport, streamOf, streamOfWrites } from './transport.ts'
 import { Waiters } from './waiters.ts'
 import { FailedUploads, WholeMessages } from './whole-messages.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface HostLinkOptions extends ConnectionOptions {
   readonly clock: Pick<Clock, 'now' | 'after'>

@@ -3,11 +3,12 @@
  * more than the host allows at once. The number of reads in flight grows with each answer, and
  * falls to one with a refusal. Refused reads are repeated one at a time.
  */
+
+import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
-import { assert } from '../../base/assert.ts'
 
 const windowAtFirst = 32
 const windowMax = 100

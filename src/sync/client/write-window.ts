@@ -1,6 +1,7 @@
 /** Bounds the writes that wait for a host's answer. They enter in the order of their calls. */
-import { windowBytes } from '../protocol/pipelining.ts'
+
 import { assert } from '../../base/assert.ts'
+import { windowBytes } from '../protocol/pipelining.ts'
 
 export class WriteWindow {
   private readonly writesMax: () => number

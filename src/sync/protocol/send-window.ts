@@ -3,8 +3,9 @@
  * message, so a sender keeps no more in flight than the line delivers in a round trip and
  * `queueMs`.
  */
-import type { Clock } from '../../platform.ts'
+
 import { assert } from '../../base/assert.ts'
+import type { Clock } from '../../platform.ts'
 
 /** The receiver acknowledges the frame with which it has got this much since its last `ack`. */
 export const ackBytes = 16 * 1024

@@ -7,6 +7,8 @@
  *   9 indexed  the parts of another message, each one of
  *              0 bytes literal  |  1 bytes value, which gets the next index  |  2 varint index
  */
+
+import { assert } from '../../base/assert.ts'
 import { ByteReader } from '../../base/byte-codec.ts'
 import { concatAll, copyBytes } from '../../base/bytes.ts'
 

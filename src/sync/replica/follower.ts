@@ -12,6 +12,7 @@
  * Each tab has a follower. One that finds its work done by another lets that one go first.
  */
 
+import { assert } from '../../base/assert.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
@@ -27,7 +28,6 @@ import { type Downloads, undecodable } from './downloads.ts'
 import { stage } from './forks.ts'
 import { type Filling, forkOf, isSameOwner, type Owner, sideOf } from './replica-layout.ts'
 import type { Owned, StoredReplica } from './stored-replica.ts'
-import { assert } from '../../base/assert.ts'
 
 /** How long another tab has for the same commits, and for the next page. */
 const courtesyMs = { commits: 100, page: 1_000 } as const

@@ -2,6 +2,8 @@
  * Reads one generation of a replica, with the keys and versions of the host. A read that names no
  * snapshot returns undefined if another generation has taken its place.
  */
+
+import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
@@ -16,7 +18,6 @@ import { type Executed, executedRow } from '../protocol/replicated-rows.ts'
 import { type Head, headRow, rowPrefixBytes, type Side, sideOf, versionAt, versionBytes } from './replica-layout.ts'
 import { ReplicaWatches } from './replica-watches.ts'
 import { locally, type StoredReplica } from './stored-replica.ts'
-import { assert } from '../../base/assert.ts'
 
 /** A snapshot of the store, and the side to read in it. */
 interface Place {

@@ -2,6 +2,8 @@
  * Sends the writes of one stream and one connection, in their order: compressed, as a delta against
  * the one before, or in parts of which the host may have some (`server/upload-receiver.ts`).
  */
+
+import { assert } from '../../base/assert.ts'
 import { encodeDelta } from '../../base/compression/delta.ts'
 import { partsOf, stagedBytesMin } from '../../base/compression/parts.ts'
 import type { Clock } from '../../platform.ts'
@@ -10,7 +12,6 @@ import type { OutgoingWrite } from '../client/pending-requests.ts'
 import { streamOfWrites } from '../client/transport.ts'
 import { deltaBytesMin, encodeManifest, toPayload, writeBase } from '../protocol/payload.ts'
 import { encodeRequest, type UploadRequest } from '../protocol/requests.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface SenderHost {
   readonly link: HostLink

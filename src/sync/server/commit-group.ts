@@ -5,6 +5,8 @@
  * ORDER3  A write shares a commit only if it would have the same outcome in a commit of its own.
  *        Two direct writes of one key never share a version.
  */
+
+import { assert } from '../../base/assert.ts'
 import { isInRange } from '../../base/bytes.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -13,7 +15,6 @@ import { type CallRequest, idempotencyKeyIn, isDraft, type WriteRequest } from '
 import { isCatalog, isRow } from '../protocol/rows.ts'
 import { isLight } from './decoded-load.ts'
 import type { RightsWatch } from './rights-watch.ts'
-import { assert } from '../../base/assert.ts'
 
 const bytesMax = 512 * 1024
 const keysMax = 4_000

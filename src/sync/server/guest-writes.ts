@@ -9,6 +9,7 @@
  */
 
 import type { Database } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { outsideScope } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
@@ -51,7 +52,6 @@ import type { SealedRows } from './sealed-rows.ts'
 import type { WriteAnswer } from './stored-outcomes.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
 import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>

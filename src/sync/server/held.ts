@@ -1,8 +1,9 @@
 /** Something that a host keeps in memory for a client, until it has not been used for a while. */
+
+import { assert } from '../../base/assert.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { writeBase } from '../protocol/payload.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface HeldHost {
   readonly clock: Pick<Clock, 'after'>

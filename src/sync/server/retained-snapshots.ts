@@ -2,13 +2,14 @@
  * The snapshots that one guest reads in several requests. Guests name them by numbers of their own,
  * so none can name a snapshot of another.
  */
+
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import type { Clock } from '../../platform.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { SnapshotPlaces } from './snapshot-places.ts'
-import { assert } from '../../base/assert.ts'
 
 /** The most snapshots retained for scans and cursors. The oldest is released for a new one. */
 const scansMax = 8

@@ -13,6 +13,7 @@
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Reader, Who } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { type ByteRange, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
@@ -38,7 +39,6 @@ import { isSettled, noRights, type ReadRule, undecided } from '../rules/read-rul
 import type { Rules } from '../rules/rules.ts'
 import { rulesRow } from './guest-rows.ts'
 import { RightsHistory, type Span, unchangedSince } from './rights-history.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface RightsHost {
   readonly core: Data

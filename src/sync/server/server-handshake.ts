@@ -12,6 +12,7 @@
  * Anything that does not belong here and now closes the connection.
  */
 
+import { assert } from '../../base/assert.ts'
 import { copyBytes } from '../../base/bytes.ts'
 import type { ErrorCode } from '../../base/errors.ts'
 import { peerId } from '../../base/ids.ts'
@@ -44,7 +45,6 @@ import type { MemoryAccount, MessageMemory } from './fair/message-memory.ts'
 import { anonymous } from './fair/tenants.ts'
 import type { GuestQueue } from './guest-queue.ts'
 import type { Caller, Destination, Entrant, GuestLink, Inside } from './way-in.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface HandshakeGateway {
   readonly clock: Pick<Clock, 'now' | 'after'>

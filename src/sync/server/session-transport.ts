@@ -1,4 +1,6 @@
 /** Carries the messages of one session, whole or in chunks, and counts their memory. */
+
+import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../platform.ts'
 import { encodeHostMessage, type HostMessage } from '../protocol/answers.ts'
 import { Chunks, control, type Received } from '../protocol/chunks.ts'
@@ -7,7 +9,6 @@ import { windowBytes } from '../protocol/send-window.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
 import { SentValues } from './sent-values.ts'
 import type { GuestLink } from './way-in.ts'
-import { assert } from '../../base/assert.ts'
 
 export class SessionTransport {
   readonly timeouts: PausableClock

@@ -7,6 +7,7 @@
  * A guest that is further behind has a watch of its own until it has caught up.
  */
 
+import { assert } from '../../base/assert.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -15,7 +16,6 @@ import type { Cursor, Data } from '../../core-ports/ports.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
-import { assert } from '../../base/assert.ts'
 
 const startMs = 5_000
 /** Guests ask much more often, unless they have received too much. */

@@ -1,8 +1,9 @@
 /** Keeps a guest to its limit `snapshots`. A request above it waits for a while, in a queue. */
+
+import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../platform.ts'
 import { overLimit } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
-import { assert } from '../../base/assert.ts'
 
 /** Shorter than the default time-out of a call, so that the caller hears of the limit. */
 const waitMs = 5_000

@@ -4,6 +4,7 @@
  */
 
 import type { Who } from '../../api/types.ts'
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { importRow, isReplacingAt, underReplacement } from '../../core-ports/backup-rows.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
@@ -40,7 +41,6 @@ import {
   trimOutcomes,
   type WriteAnswer,
 } from './stored-outcomes.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface PendingWrite {
   readonly request: WriteRequest | CallRequest

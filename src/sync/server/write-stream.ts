@@ -7,6 +7,8 @@
  * ORDER2  Any other error than a refusal means that this attempt has not run the draft. A host that
  *        cannot tell closes the connection.
  */
+
+import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
 import { errorAnswer, ForGuest } from '../protocol/errors.ts'
@@ -16,7 +18,6 @@ import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Backlog, GuestWrites } from './guest-writes.ts'
 import { type StoredOutcome, storedOutcome, type WriteAnswer } from './stored-outcomes.ts'
 import type { PendingWrite } from './write-ledger.ts'
-import { assert } from '../../base/assert.ts'
 
 export interface StreamHost {
   readonly clock: Pick<Clock, 'now' | 'after'>

@@ -3,9 +3,9 @@
  * holder stays while the tab has a snapshot open, because that would fail by design.
  */
 import { simulate } from '../../../platform/simulation/entry.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'

@@ -1,6 +1,7 @@
 /** Which pages a query asks its core for, and when. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
@@ -9,7 +10,6 @@ import { encodeRange } from '../../../src/core-ports/encoding/range.ts'
 import { keysOf } from '../../../src/core-ports/entries.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core, CoreScan } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -1,10 +1,10 @@
 /** `anyOf`, `where` and `include` against a plain model, under random changes. */
 import { expect, it } from 'vitest'
 import type { Transaction } from '../../../src/api/types.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { anyOf } from '../../../src/collections/query/any-of.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { seedsOf } from '../../support/seeds.ts'

@@ -7,12 +7,12 @@ import { afterEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection, open as openNode } from '../../../platform/node/entry.ts'
 import type { Database, KeyPart, KeySpace } from '../../../src/api/types.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { emptyCatalog, encodeCatalog } from '../../../src/collections/format/catalog.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import type { Core, CoreOp, CoreScan, SpaceCore } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const opened: Pick<Database, 'close'>[] = []

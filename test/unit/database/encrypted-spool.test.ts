@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { HarmonyError } from '../../../src/base/errors.ts'
-import { encodeText } from '../../../src/base/text.ts'
 import { encryptedSpool } from '../../../src/backup/encrypted-spool.ts'
 import { importFrom } from '../../../src/backup/import.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
+import { encodeText } from '../../../src/base/text.ts'
 import type { Importing } from '../../../src/database/backup/importing.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
 

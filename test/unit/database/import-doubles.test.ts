@@ -1,8 +1,8 @@
 /** Files of text in which two documents exclude each other. */
 import { expect, test } from 'vitest'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
-import { SeenKeys } from '../../../src/backup/seen-keys.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { SeenKeys } from '../../../src/backup/seen-keys.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const definition = { key: 'id', version: 1, isMigrating: false, indexes: [{ on: ['mail'], unique: true }] }

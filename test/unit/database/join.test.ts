@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import type { JoinOptions, OpenOptions, Signaling } from '../../../src/api/types.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { CoreJoin } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openOptions } from '../../../src/database/options/open-options.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 

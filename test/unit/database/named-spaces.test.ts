@@ -1,9 +1,9 @@
 /** Spaces that a program names without writing there. */
 import { expect, it } from 'vitest'
 import type { KeySpace } from '../../../src/api/types.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { inState, readDefaults } from '../../../src/core-ports/options.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -1,9 +1,9 @@
 /** What a transaction holds, and when it lets go of it, over a peer in this realm. */
 import { describe, expect, it } from 'vitest'
 import type { Database, Op, Transaction } from '../../../src/api/types.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
-import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { pageEntries } from '../../../src/database/scan.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'

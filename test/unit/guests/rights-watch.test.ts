@@ -1,8 +1,8 @@
 /** What guests may read while a rule is slow. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Database, Who } from '../../../src/api/types.ts'
-import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { defaultLimits } from '../../../src/sync/rules/limits.ts'

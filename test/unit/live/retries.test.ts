@@ -1,8 +1,8 @@
 /** Live results that have failed, and whether they are read again without a commit. */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 

@@ -2,12 +2,13 @@
  * The limit `handshakesPerSecond`. Above it, tenants wait briefly, and take turns (FAIR1). A tenant
  * that has had its share is refused at once, because each waiter holds a connection.
  */
+
+import { assert } from '../../../base/assert.ts'
 import { Budget } from '../../../base/budget.ts'
 import { type Claim, Shares, type Tenant } from '../../../base/shares.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { type ForGuest, overLimit } from '../../protocol/errors.ts'
 import { userOf } from './tenants.ts'
-import { assert } from '../../../base/assert.ts'
 
 const waitMs = 500
 

@@ -6,7 +6,6 @@
 import { Shares, type Tenant } from '../../../base/shares.ts'
 import type { Clock } from '../../../platform.ts'
 import { userOf } from './tenants.ts'
-import { assert } from '../../../base/assert.ts'
 
 /** Shorter than the default timeout of a call, so that the caller hears of the limit. */
 const waitMs = 8_000
