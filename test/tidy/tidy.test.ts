@@ -16,7 +16,15 @@ import {
   promisesBelowDatabase,
   wideComments,
 } from './language.ts'
-import { brokenImports, collectionFolders, cycles, deadFiles, importDirection, raftMeetsStorage } from './layers.ts'
+import {
+  brokenImports,
+  collectionFolders,
+  cycles,
+  deadFiles,
+  importDirection,
+  raftMeetsStorage,
+  wholeCores,
+} from './layers.ts'
 import { brokenLinks, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
