@@ -5,6 +5,11 @@
  */
 
 export type * from './api/types.ts'
+export { type Assembly, assemble } from './assembly/assemble.ts'
+export { createDatabase } from './assembly/create-database.ts'
+export { loadTransfers } from './assembly/transfers.ts'
+export { checkExport, type ExportReport } from './backup/check.ts'
+export { SeenKeys } from './backup/seen-keys.ts'
 export { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from './base/errors.ts'
 export { generateSecret as secretFrom } from './base/secret.ts'
 export { readSlotEntry, readStoredPeer } from './cluster/adopted-replica.ts'

@@ -5,7 +5,7 @@
  * FAIR1  A budget is divided among network addresses, an address's part among its users, and a
  *       user's part among its rooms. So more rooms, connections or logins take nothing from others.
  */
-import { assert } from '../../../base/assert.ts'
+import { assert } from './assert.ts'
 
 /** A path in the tree: address, user, room. All tenants of one tree have the same length. */
 export type Tenant = readonly string[]

@@ -23,7 +23,16 @@ import {
   spaceMethods,
 } from '../core-ports/methods.ts'
 import { buffersOf } from '../core-ports/pack.ts'
-import type { Core, CorePage, CoreWatch, Cursor, PeekedRange, SpaceCore, StatusSnapshot } from '../core-ports/ports.ts'
+import type {
+  Core,
+  CorePage,
+  CoreWatch,
+  Cursor,
+  Data,
+  PeekedRange,
+  SpaceCore,
+  StatusSnapshot,
+} from '../core-ports/ports.ts'
 import { loadPart } from '../database/load-part.ts'
 import { Gathered } from './gathered.ts'
 import {

@@ -6,6 +6,7 @@
  * I/O runs in the microtasks of that turn, and has ended when the next turn begins.
  */
 
+import { assert } from '../../base/assert.ts'
 import { Shares, type Tenant } from '../../base/shares.ts'
 import type { Clock } from '../../platform.ts'
 

@@ -3,6 +3,7 @@
  * be preempted, so a user gets more only while it holds less than is free.
  */
 
+import { assert } from '../../../base/assert.ts'
 import { Shares, type Tenant } from '../../../base/shares.ts'
 import type { Clock } from '../../../platform.ts'
 import { userOf } from './tenants.ts'
