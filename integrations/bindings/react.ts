@@ -52,10 +52,24 @@ const skipped = { current: undefined, error: undefined, subscribe: () => () => {
 const onServer = Symbol('on the server')
 
 /**
- * Returns the result, and renders the component again when it changes. `undefined` until there is
- * one, and for a query that is skipped. Permanent errors go to the next error boundary.
+ * Returns the result of a live query, and suspends the component until there is one. Needs
+ * React 19.
  */
 export function useLive<T>(live: Live<T>, options: LiveOptions & { readonly suspend: true }): T
+/**
+ * Returns the result of a live query, and renders the component again when it changes. It is
+ * `undefined` while loading, and for a query that is skipped. Permanent errors go to the next error
+ * boundary.
+ * @example
+ * ```tsx
+ * import { useLive } from 'harmonydb/react'
+ *
+ * function Tasks() {
+ *   const tasks = useLive(db.collections.tasks.live({ orderBy: 'due' }))
+ *   return <ul>{tasks?.map(task => <li key={task.id}>{task.title}</li>)}</ul>
+ * }
+ * ```
+ */
 export function useLive<T>(live: Live<T> | Skipped, options?: LiveOptions): T | undefined
 export function useLive<T>(given: Live<T> | Skipped, options: LiveOptions = {}): T | undefined {
   const { suspend = false, keepPrevious = false } = options
@@ -103,16 +117,36 @@ export function useValue<V = unknown>(
   return useLive(liveValueIfAny<V>(db, key), options)
 }
 
-/** Returns the state of the cluster and its members, and renders the component again with it. */
+/**
+ * Returns the state of the connection and the members, and renders the component again when they
+ * change.
+ * @example
+ * ```tsx
+ * import { useCluster } from 'harmonydb/react'
+ *
+ * function OfflineBanner() {
+ *   return useCluster(db).health === 'no-quorum' ? <p>You are offline</p> : null
+ * }
+ * ```
+ */
 export function useCluster(db: { readonly cluster: ViewedCluster }): ClusterView {
   const { subscribe, current } = clusterStoreOf(db.cluster)
   return React.useSyncExternalStore(subscribe, current, current)
 }
 
 /**
- * Returns all tabs that have a state, and renders the component again when they change. The list is
- * empty until it is known, and for a user who may not take part.
+ * Returns who is online, and renders the component again when that changes. Each tab with a state
+ * is one entry. The list is empty until it is known, and for a user who may not take part.
  * @param state This tab's state for as long as the component is mounted.
+ * @example
+ * ```tsx
+ * import { usePresence } from 'harmonydb/react'
+ *
+ * function Online({ name }: { name: string }) {
+ *   const tabs = usePresence(db, name)
+ *   return <p>{tabs.map(tab => tab.state).join(', ')}</p>
+ * }
+ * ```
  */
 export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | null): readonly PresenceEntry<S>[] {
   const live = db.presence.live<S>()
@@ -127,9 +161,21 @@ export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | n
 }
 
 /**
- * Opens a database while the component is mounted, and returns what has become of that. `key` has
- * all values that `open` uses, such as the user: when one changes, the database is closed and
- * opened again. Pass `onEvent` on to `openDatabase`, for the states `outdated` and `deleted`.
+ * Keeps a database open while the component is mounted, and returns it with its loading state.
+ * `key` has all values that `open` uses, such as the user: when one changes, the database is closed
+ * and opened again. Pass `onEvent` on to `openDatabase`, for the states `outdated` and `deleted`.
+ * @example
+ * ```tsx
+ * import { openDatabase } from 'harmonydb'
+ * import { useDatabase } from 'harmonydb/react'
+ *
+ * function App({ user }: { user: string }) {
+ *   const { db, state } = useDatabase([user], onEvent =>
+ *     openDatabase({ name: `notes-${user}`, onEvent }),
+ *   )
+ *   return <p>{db ? 'Ready' : state}</p>
+ * }
+ * ```
  */
 export function useDatabase<D extends Closable>(key: readonly unknown[], open: Opener<D>): Opening<D> {
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key stands for the function
@@ -138,7 +184,13 @@ export function useDatabase<D extends Closable>(key: readonly unknown[], open: O
 }
 
 /**
- * Returns an address of a `Blob` for `src` or `href`, and revokes it when it is no longer shown.
+ * Returns an object URL of a `Blob` for `src` or `href`, and revokes it when it is no longer shown.
+ * @example
+ * ```tsx
+ * import { useObjectUrl } from 'harmonydb/react'
+ *
+ * const Photo = ({ file }: { file: Blob }) => <img src={useObjectUrl(file)} alt="" />
+ * ```
  */
 export function useObjectUrl(blob: Blob | undefined | null): string | undefined {
   const [made, setMade] = React.useState<{ readonly blob: Blob; readonly url: string }>()

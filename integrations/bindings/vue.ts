@@ -37,9 +37,18 @@ export interface LiveOptions {
 }
 
 /**
- * Returns a ref of the result, until the component or effect scope ends. `undefined` until there is
- * one, and for a query that is skipped. Pass a function for a query that depends on props or refs.
- * Permanent errors go to `onErrorCaptured` and `app.config.errorHandler`.
+ * Returns the result of a live query as a ref, which updates until the component or effect scope
+ * ends. `undefined` until there is one, and for a query that is skipped. Pass a function for a
+ * query that depends on props or refs. Permanent errors go to `onErrorCaptured` and
+ * `app.config.errorHandler`.
+ * @example
+ * ```ts
+ * import { useLive } from 'harmonydb/vue'
+ * import { ref } from 'vue'
+ *
+ * const done = ref(false)
+ * const tasks = useLive(() => db.collections.tasks.live({ where: { done: done.value } }))
+ * ```
  */
 export function useLive<T>(
   live: MaybeRefOrGetter<Live<T> | Skipped>,
@@ -96,7 +105,7 @@ export function useValue<V = unknown>(
   return useLive(() => liveValueIfAny<V>(db, toValue(key)), options)
 }
 
-/** Returns a ref of the state of the cluster and its members. */
+/** Returns a ref of the state of the connection and the members. */
 export function useCluster(db: { readonly cluster: ViewedCluster }): Readonly<ShallowRef<ClusterView>> {
   const { current, subscribe } = clusterStoreOf(db.cluster)
   const view = shallowRef(current())
@@ -109,8 +118,8 @@ export function useCluster(db: { readonly cluster: ViewedCluster }): Readonly<Sh
 }
 
 /**
- * Returns a ref of all tabs that have a state. The list is empty until it is known, and for a user
- * who may not take part.
+ * Returns a ref of who is online: all tabs that have a state. The list is empty until it is known,
+ * and for a user who may not take part.
  * @param state This tab's state until the component or effect scope ends.
  */
 export function usePresence<S = PresenceState>(
@@ -133,10 +142,10 @@ export function usePresence<S = PresenceState>(
 }
 
 /**
- * Opens a database until the component or effect scope ends, and returns a ref of what has become
- * of that. `key` has all values that `open` uses, such as `() => [props.user]`: when one changes,
- * the database is closed and opened again. Pass `onEvent` on to `openDatabase`, for the states
- * `outdated` and `deleted`.
+ * Keeps a database open until the component or effect scope ends, and returns a ref of it with its
+ * loading state. `key` has all values that `open` uses, such as `() => [props.user]`: when one
+ * changes, the database is closed and opened again. Pass `onEvent` on to `openDatabase`, for the
+ * states `outdated` and `deleted`.
  */
 export function useDatabase<D extends Closable>(
   key: MaybeRefOrGetter<readonly unknown[]>,
@@ -158,7 +167,7 @@ export function useDatabase<D extends Closable>(
   return opening
 }
 
-/** Returns a ref of an address of a `Blob`, and revokes it when it is no longer shown. */
+/** Returns a ref of an object URL of a `Blob`, and revokes it when it is no longer shown. */
 export function useObjectUrl(
   blob: MaybeRefOrGetter<Blob | undefined | null>,
 ): Readonly<ShallowRef<string | undefined>> {

@@ -19,11 +19,17 @@ const mounted = new Set<object>()
 let unmountFloating: (() => void) | undefined
 
 /**
- * Shows the documents, keys, live queries, drafts, timers, presence and room of a database. It does
- * nothing in a production build, or without a page. A floating panel replaces the one before, and
- * goes when its database closes.
+ * Adds a panel to your page in which you can inspect the database. It shows documents, keys, live
+ * queries, drafts, timers, presence and the room. It does nothing in a production build, or without
+ * a page. A floating panel replaces the one before, and goes when its database closes.
  * @returns Removes the panel.
  * @throws VALIDATION
+ * @example
+ * ```tsx
+ * import { mountDevtools } from 'harmonydb/devtools'
+ *
+ * mountDevtools(db)
+ * ```
  */
 export function mountDevtools(database: OpenDatabase, options?: DevtoolsOptions): () => void {
   if (typeof document === 'undefined') return () => {}

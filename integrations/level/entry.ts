@@ -79,6 +79,17 @@ class Keys {
   }
 }
 
+/**
+ * A database with the interface of abstract-level, for the packages of the Level ecosystem.
+ * @example
+ * ```ts
+ * import { HarmonyLevel } from 'harmonydb/level'
+ *
+ * const level = new HarmonyLevel(db, { prefix: 'level' })
+ * await level.put('theme', 'dark')
+ * console.log(await level.get('theme')) // dark
+ * ```
+ */
 export class HarmonyLevel<K = string, V = string> extends AbstractLevel<Uint8Array, K, V> {
   private readonly opens: () => LevelSource | Promise<LevelSource>
   private readonly isOwn: boolean
@@ -87,6 +98,7 @@ export class HarmonyLevel<K = string, V = string> extends AbstractLevel<Uint8Arr
   readonly places: Keys
 
   /**
+   * Wraps a database or a space as a Level database.
    * @param source A database or a space, which stays open when this is closed. Or a function that
    *   opens a database, which is closed with this one.
    */

@@ -9,6 +9,7 @@ import { serviceWorkerPlugin } from './service-worker.ts'
 import { dataFolder, type Served, serveOn } from './serving.ts'
 import { workerFilePlugin } from './worker-file.ts'
 
+/** The options of the Vite plugin. */
 export interface HarmonyPluginOptions {
   /**
    * From `defineRules`. A host with these rules answers at `/db`, and keeps its rooms in
@@ -29,9 +30,19 @@ export interface HarmonyPluginOptions {
 const workerKBMax = 1200
 
 /**
- * Builds the database's worker as a file, and adds what the options name to `vite`, `vite preview`
- * and `vite build`.
+ * Creates the Vite plugin, which can add a sync server and offline loading to your app. It builds
+ * the worker as a file, and adds what the options name to `vite`, `vite preview` and
+ * `vite build`.
  * @throws HarmonyError VALIDATION
+ * @example
+ * ```ts
+ * import { harmonydb } from 'harmonydb/vite'
+ * import { defineConfig } from 'vite'
+ *
+ * export default defineConfig({
+ *   plugins: [harmonydb({ witness: true, serviceWorker: true })],
+ * })
+ * ```
  */
 export function harmonydb(options: HarmonyPluginOptions = {}): Plugin[] {
   const names = { rules: 1, signaling: 1, witness: 1, serviceWorker: 1 } as const

@@ -75,9 +75,18 @@ const signalingNames: { readonly [Name in keyof Required<SignalingServerOptions>
 }
 
 /**
- * Starts a stand-alone signalling server. `GET /` returns its statistics, for health checks.
+ * Starts a signalling server in Node, through which devices find each other. `GET /` returns its
+ * statistics, for health checks.
  * @throws HarmonyError LOCKED if the port or the witness's directory is in use, VALIDATION if the
  *   address cannot be used, and as `open` for the witness's database.
+ * @example
+ * ```ts
+ * import { startSignalingServer } from 'harmonydb'
+ *
+ * const server = await startSignalingServer({ port: 0 })
+ * console.log(server.url)
+ * await server.close()
+ * ```
  */
 export async function startSignalingServer(options: SignalingServerOptions): Promise<SignalingServer> {
   const server = await import('./signaling/server.ts')
@@ -87,11 +96,14 @@ export async function startSignalingServer(options: SignalingServerOptions): Pro
   return server.startSignalingServer({ ...options, witness })
 }
 
-/** A new secret for a room: 130 random bits as text. Share it only with those who may join. */
+/**
+ * Creates a secret for a new room: 130 random bits as text. Share it only with peers that may join.
+ */
 export const generateSecret = (): string => secretFrom(nodeRandom)
 
 /**
- * The type of thrown errors. Recognise them with `isHarmonyError`: `instanceof` fails across
- * workers and copies of the package.
+ * The type of the errors that HarmonyDB throws. Recognise them with `isHarmonyError`, because
+ * `instanceof` fails across workers and copies of the package.
+ * @interface
  */
 export type HarmonyError = ThrownError

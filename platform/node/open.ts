@@ -82,15 +82,25 @@ import { directorySuffix, recordName } from './storage/name-file.ts'
 import { openFileSpool } from './storage/spool.ts'
 
 /**
- * Opens the database of this name in this process. By default it is durable, in `./<name>.harmony`,
- * and in no room.
- * @throws HarmonyError LOCKED (another process has the directory open), CORRUPT, VERSION_MISMATCH,
- *   QUOTA, STORAGE_LOST, VALIDATION, UNAUTHORIZED (an encrypted database, and not its key).
+ * Opens a database, and creates it if it does not exist. In a browser, all tabs of your origin
+ * share it. In Node, it is stored in the directory `./<name>.harmony` by default. Pass a name, or
+ * {@link OpenOptions}.
+ * @throws HarmonyError VALIDATION, LOCKED (in Node, another process has it open), UNAUTHORIZED
+ *   (such as a wrong `encryptionKey`), CORRUPT, QUOTA, STORAGE_LOST, VERSION_MISMATCH, TIMEOUT (a
+ *   script could not be loaded, or the browser does not answer).
+ * @example
+ * ```ts
+ * import { openDatabase } from 'harmonydb'
+ *
+ * const db = await openDatabase('notes')
+ * await db.put('greeting', 'Hello')
+ * console.log(await db.get('greeting')) // Hello
+ * ```
  */
 export function open<const C extends CollectionDefinitions = NoNames, M = NoNames>(
   nameOrOptions: string | OpenOptions<C, M>,
 ): Promise<Database<C, M>>
-/** Opens a room with the calls and collections of its rules: `open<typeof rules>(…)`. */
+/** Opens a room on your server, with the types of its rules: `openDatabase<typeof rules>(…)`. */
 export function open<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
 export async function open(given: unknown, _?: unknown): Promise<unknown> {
   const options = openOptions(given as OpenOptions)

@@ -106,6 +106,7 @@ const limitMsDefault = 120_000
  */
 const cacheBytesDefault = 4 * 1024 * 1024
 
+/** A simulated device, with a disk and a clock that your test controls. */
 export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoNames> {
   readonly name: string
   private readonly cluster: SimulatedCluster
@@ -118,6 +119,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
   readonly prepared: Promise<void> | undefined
   private encrypted: ((directory: Directory) => Directory) | undefined
 
+  /** Creates a peer for its cluster. In a test, call `cluster.peer` instead. */
   constructor(cluster: SimulatedCluster, process: SimulatedProcess, options: PeerOptions<C, M>) {
     this.name = process.name
     this.cluster = cluster
@@ -144,7 +146,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
   }
 
   /**
-   * Like `open`, but does not advance time: for tests that advance it themselves.
+   * Opens the database without advancing time, for tests that advance it themselves.
    * @throws HarmonyError CLOSED if the peer crashes and is started again meanwhile. If it only
    *   crashes, the promise never settles.
    */
@@ -230,7 +232,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     await this.cluster.run(this.enter(options))
   }
 
-  /** Like `join`, but does not advance time. */
+  /** Joins the room without advancing time. */
   async enter(options: Partial<JoinOptions> = {}): Promise<void> {
     await this.db.cluster.join({ room, secret, ...options })
   }
@@ -248,8 +250,8 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
   }
 
   /**
-   * `lost`: a power failure, after which any unsynced write may be missing. `kept`: the process was
-   * killed, and the machine runs on.
+   * Crashes the peer. `lost`: a power failure, after which any unsynced write may be missing.
+   * `kept`: the process was killed, and the machine runs on.
    */
   crash(cache: 'lost' | 'kept' = 'lost'): void {
     this.current = undefined
@@ -258,13 +260,14 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
   }
 
   /**
-   * The peer receives nothing, and its timers do not fire, until `thaw`: a tab in the background, a
-   * laptop that sleeps.
+   * Suspends the peer, like a tab in the background or a laptop that sleeps. It receives nothing,
+   * and its timers do not fire, until `thaw`.
    */
   freeze(): void {
     this.process.freeze()
   }
 
+  /** Lets the peer run again after `freeze`. */
   thaw(): void {
     this.process.thaw()
   }
@@ -289,7 +292,9 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     return this.process.disk.decay(bits, world.random(`rot of ${this.name} at event ${world.events}`))
   }
 
-  /** The files on its disk in which this text can be read. None if it has an `encryptionKey`. */
+  /**
+   * Lists the files on its disk in which this text can be read. None if it has an `encryptionKey`.
+   */
   filesWith(text: string): readonly string[] {
     return this.process.disk.filesWith(encodeText(text))
   }
@@ -351,12 +356,14 @@ function crashed(name: string): HarmonyError {
   return new HarmonyError('CLOSED', `${name} crashed while it was opened`)
 }
 
+/** Simulated devices and the network between them, from `simulate`. */
 export class SimulatedCluster {
   readonly world: World
   private readonly peersByName = new Map<string, SimulatedPeer>()
   /** Virtual time stands still until they have settled. */
   private preparing: Promise<void>[] = []
 
+  /** Creates a simulated cluster, as `simulate` does. */
   constructor(seed: number | string, { trace, ...options }: ClusterOptions = {}) {
     // An import would take real time, and the run would not repeat.
     provideTextRules(textRules)
@@ -376,8 +383,8 @@ export class SimulatedCluster {
   }
 
   /**
-   * The peer with this name. The first call creates it, and later calls ignore `options`. It is not
-   * open yet.
+   * Returns the peer with this name. The first call creates it, and later calls ignore `options`.
+   * It is not open yet.
    */
   peer<const C extends CollectionDefinitions = NoNames, M = NoNames>(
     name: string,
@@ -514,7 +521,20 @@ export class SimulatedCluster {
   }
 }
 
-/** Creates a simulated cluster. Every run with the same seed is the same. */
+/**
+ * Creates a simulated cluster, in which you can test your app under crashes and network faults.
+ * Every run with the same seed is the same.
+ * @example
+ * ```ts
+ * import { simulate } from 'harmonydb/simulation'
+ *
+ * const cluster = simulate(42)
+ * const [ada, bob] = await cluster.peers(3)
+ * await cluster.run(ada!.db.put('seat', 12))
+ * ada!.crash()
+ * console.log(await cluster.run(bob!.db.get('seat'))) // 12
+ * ```
+ */
 export const simulate = (seed: number | string, options?: ClusterOptions): SimulatedCluster =>
   new SimulatedCluster(seed, options)
 

@@ -7,7 +7,7 @@ import { Line, type LineOptions } from './network/line.ts'
 import type { Scheduler } from './scheduler.ts'
 
 /**
- * Violates END1 on purpose: single messages are lost, duplicated or reordered. Consensus must
+ * Loses, duplicates or reorders single messages, which a real connection never does. Consensus must
  * survive that.
  */
 export interface LossyOptions {

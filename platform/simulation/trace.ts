@@ -9,7 +9,7 @@
  * same state.
  */
 import type { Outcome } from '../../tools/checkers/recorder.ts'
-/** A message as in `src/raft/types.ts`, with entries but without their data. */
+/** A Raft message, with entries but without their data. */
 export interface TracedMessage {
   readonly type: string
   readonly from: string
@@ -75,7 +75,7 @@ export interface TracedState {
 export const stateEvents = ['term', 'role', 'vote', 'commit', 'apply', 'append', 'truncate', 'configuration'] as const
 export type StateEvent = (typeof stateEvents)[number]
 
-/** Fields of a fault in a plan (`runs/plan.ts`), besides its kind. */
+/** Fields of a fault in a plan, besides its kind. */
 export interface TracedFault {
   readonly atMs?: number
   readonly forMs?: number
@@ -112,7 +112,7 @@ export type TraceEvent =
    */
   | { readonly event: 'mended'; readonly fault: string; readonly of: number; readonly struck?: string }
   /**
-   * An operation of a client of `peer`, as in a history (`tools/checkers/events.ts`). Before the
+   * An operation of a client of `peer`, as in a history for `checkHistory`. Before the
    * call there are `op` and its fields; after it, the answer or the code of an error.
    */
   | ({ readonly event: 'invoke' | Outcome; readonly peer: string; readonly client: string } & TracedCall)

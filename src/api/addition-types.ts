@@ -11,6 +11,7 @@ export interface Bounds {
   max?: number | bigint | undefined
 }
 
+/** The options of `db.add`. */
 export interface AddOptions extends WriteOptions, Bounds {}
 
 /** An addition in a batch. */

@@ -10,17 +10,21 @@ interface OwnChunks extends AsyncIterableIterator<OwnBytes>, AsyncDisposable {
 
 /** What Node's types for streams have, and those of the DOM lack. */
 interface NodeStream {
+  /** Iterates over the chunks of the stream. */
   values(options?: { preventCancel?: boolean }): OwnChunks
   [Symbol.asyncIterator](): OwnChunks
-  // Not to be called: these forms let the compiler accept what the others return.
+  /** Exists only so that the compiler accepts the standard form of this call. */
   getReader(never: never): never
+  /** Exists only so that the compiler accepts the standard form of this call. */
   pipeThrough(never: never): never
+  /** Exists only so that the compiler accepts the standard form of this call. */
   tee(): never
 }
 
 /** The host's stream, also for Node's functions in a program with the types of the DOM. */
 export type ExportStream = ReadableStream<OwnBytes> & NodeStream
 
+/** The options of `db.export`. */
 export interface ExportOptions extends ReadOptions {
   /**
    * - `binary` (default): compact. An import finds any damage, and a file that was cut off.
@@ -42,6 +46,7 @@ export type ImportSource =
   | AsyncIterable<Uint8Array>
   | { stream(): ReadableStream<Uint8Array> | AsyncIterable<Uint8Array> }
 
+/** The options of `db.import`. */
 export interface ImportOptions {
   /**
    * Deletes everything that is there, all spaces included, once the whole file has been read and
@@ -50,5 +55,6 @@ export interface ImportOptions {
   replace?: boolean | undefined
   /** Called after each batch. */
   onProgress?: ((progress: ImportProgress) => void) | undefined
+  /** An `AbortSignal` that cancels the call. */
   signal?: AbortSignalLike | undefined
 }

@@ -16,19 +16,25 @@ export type Consistency = 'linearizable' | 'bounded' | 'session' | 'local'
 export interface AbortSignalLike {
   readonly aborted: boolean
   readonly reason?: unknown
+  /** Registers a listener for the abort. */
   addEventListener(type: 'abort', listener: () => void): void
+  /** Removes that listener. */
   removeEventListener(type: 'abort', listener: () => void): void
 }
 
+/** The options that every read takes. */
 export interface ReadOptions {
+  /** How recent the data must be. */
   consistency?: Consistency | undefined
-  /** For `bounded`. Default: 10,000. */
+  /** How old the data may be with `consistency: 'bounded'`, in milliseconds. Default: 10,000. */
   maxStalenessMs?: number | undefined
+  /** An `AbortSignal` that cancels the call. */
   signal?: AbortSignalLike | undefined
-  /** Default: 10,000. */
+  /** How long the call may take, in milliseconds. Default: 10,000. */
   timeoutMs?: number | undefined
 }
 
+/** The options of a write. */
 export interface WriteOptions {
   /**
    * Writes only if the key still has this version, or, with `null`, only if the key is absent.
@@ -45,10 +51,11 @@ export interface WriteOptions {
   idempotencyKey?: string | undefined
   /** After it has fired, the write may still be committed: see `HarmonyError.maybeCommitted`. */
   signal?: AbortSignalLike | undefined
-  /** Default: 10,000. */
+  /** How long the call may take, in milliseconds. Default: 10,000, plus 1,000 for each 64 KiB. */
   timeoutMs?: number | undefined
 }
 
+/** The result of a write. Versions compare as strings, and later ones are greater. */
 export interface Committed {
   version: string
 }

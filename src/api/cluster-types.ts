@@ -10,6 +10,9 @@ import type { KeyPart } from './reader-types.ts'
  * built in.
  */
 export interface Signaling {
+  /**
+   * Connects this peer to your signalling channel. Call `on` for each message that arrives for it.
+   */
   connect(
     room: string,
     self: string,
@@ -31,7 +34,9 @@ export interface IceConfiguration {
   iceTransportPolicy?: 'all' | 'relay'
 }
 
+/** The options of `db.cluster.join`, for a room that you name yourself. */
 export interface JoinOptions {
+  /** The name of the room, which is the same for all its members. */
   room: string
   /**
    * Shared by all members of the room: at least 128 random bits (`generateSecret`), or a pass
@@ -44,6 +49,7 @@ export interface JoinOptions {
    * (see `Cluster.adopt`).
    */
   signaling?: string | string[] | NostrRelays | Signaling | undefined
+  /** STUN and TURN servers for WebRTC. */
   rtc?: IceConfiguration | undefined
   /**
    * Node peers that reach each other directly use encrypted TCP, which costs them less than WebRTC.
@@ -94,6 +100,7 @@ export interface LinkJoinOptions extends LinkOptions {
   link: string
 }
 
+/** The options of `db.cluster.share`. */
 export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'compress' | 'role'> {
   /**
    * Where the devices find each other: the addresses that `signaling` takes. They become part of
@@ -108,6 +115,7 @@ export interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'compres
   witness?: boolean | undefined
 }
 
+/** The options of `db.cluster.move`. */
 export interface MoveOptions {
   /** As `ShareOptions.via`. Default: the addresses of the old link. */
   via?: ShareOptions['via']
@@ -241,6 +249,7 @@ export type Access = 'member' | 'guest' | false
 
 export type Health = 'solo' | 'ok' | 'electing' | 'no-quorum' | 'left'
 
+/** The state of this device's connection to its room, from `db.cluster.status()`. */
 export interface ClusterStatus {
   health: Health
   /**
@@ -291,6 +300,7 @@ export interface ClusterStatus {
   guest?: GuestStatus
 }
 
+/** A device or process with a copy of the database, from `db.cluster.members()`. */
 export interface Member {
   id: string
   role: 'voter' | 'learner'
@@ -321,31 +331,60 @@ export interface Recovered {
   lostSpaces: readonly (readonly KeyPart[])[]
 }
 
+/**
+ * Sharing and syncing: `db.cluster`. A room is a shared database, and its members are the devices
+ * and processes that have a copy.
+ */
 export interface Cluster {
   /**
-   * Returns the link with which other devices join this database. Outside a room, it creates one
-   * with the data that are here. The link contains the secret: its holder may read and write all.
+   * Shares this database, and returns the link with which other devices join it. Outside a room, it
+   * creates one with the data that are here. The link contains the secret: its holder may read and
+   * write all.
+   * @example
+   * ```tsx
+   * const link = await db.cluster.share({ via: '/signal', witness: true })
+   * const invitation = `${location.origin}/#${link}`
+   * ```
    */
   share(options?: ShareOptions): Promise<string>
   /**
-   * Gives the room a new link, and returns it. The old link then reads nothing new and writes
-   * nothing. Other devices `join` the new one, and keep their data and drafts.
+   * Replaces the link of the shared database, for example after you lose a device, and returns the
+   * new one. The old link then reads nothing new and writes nothing. Other devices `join` the new
+   * one, and keep their data and drafts.
    */
   move(options?: MoveOptions): Promise<string>
-  /** Joins, adds this peer's data to those of the room, and returns what could not be added. */
+  /**
+   * Joins a shared database by its link, and merges this device's data into it. Returns what could
+   * not be added.
+   */
   join(link: string, options: LinkOptions & { onConflict: 'merge' }): Promise<Merged>
+  /**
+   * Joins a shared database, and merges this device's data into it. Returns what could not be
+   * added.
+   */
   join(options: (JoinOptions | LinkJoinOptions) & { onConflict: 'merge' }): Promise<Merged>
   /**
-   * Joins the room of a link, and never creates one. The database remembers the link, and returns
-   * to the room whenever it is opened, until `leave`.
+   * Joins a shared database by the link from `share`, and starts syncing. It never creates a room.
+   * The database remembers the link, and returns to the room whenever it is opened, until `leave`.
+   * @example
+   * ```tsx
+   * await db.cluster.join(location.href) // the link is the fragment of this URL
+   * ```
    */
   join(link: string, options?: LinkOptions): Promise<void>
+  /** Joins a shared database by the `link` in the options, and starts syncing. */
   join(options: LinkJoinOptions): Promise<void>
-  /** Joins a room, or creates it. Resolves once this peer is a member and has caught up. */
+  /**
+   * Joins a shared database by its name and secret, or creates it. Resolves once this peer is a
+   * member and has caught up.
+   */
   join(options: JoinOptions): Promise<void>
-  /** Leaves the room, and forgets its link. The data stay here. */
+  /** Stops syncing: leaves the room, and forgets its link. The data stays on this device. */
   leave(): Promise<void>
-  /** Lists what merges have left on this device, until it is dismissed. */
+  /**
+   * Lists the documents and entries that a merge could not add. They stay on this device until you
+   * dismiss them.
+   */
   conflicts(): AsyncIterableIterator<MergeConflict, undefined, undefined>
   /**
    * Connects to the peer with this id over your own connection: an `RTCPeerConnection` (in Node.js
@@ -353,7 +392,15 @@ export interface Cluster {
    * Call it on both sides, before or after `join`, once for each connection.
    */
   adopt(id: string, connection: unknown): Promise<void>
+  /**
+   * Returns the current state of the connection, such as `health` and the progress of a sync.
+   * @example
+   * ```ts
+   * console.log(db.cluster.status().health) // solo
+   * ```
+   */
   status(): ClusterStatus
+  /** Lists the devices and processes that share this database, and whether they are connected. */
   members(): Member[]
   /**
    * Tests each step of connecting, and says which one fails and what to change. It is about the
@@ -362,9 +409,15 @@ export interface Cluster {
    */
   diagnose(): Promise<Diagnosis>
   /**
-   * Calls the listener now and after every change, until you call the returned function. It also
-   * reports members that join, leave, connect or disconnect. A closed tab stays connected while
-   * another tab of its browser keeps its vote.
+   * Calls your listener with the state of the connection, now and after every change. Call the
+   * returned function to stop. It also reports members that join, leave, connect or disconnect. A
+   * closed tab stays connected while another tab of its browser keeps its vote.
+   * @example
+   * ```ts
+   * const unsubscribe = db.cluster.subscribe(({ health }) => {
+   *   if (health === 'no-quorum') console.warn('You are offline')
+   * })
+   * ```
    */
   subscribe(listener: (status: ClusterStatus, members: Member[]) => void): () => void
   /**
@@ -376,14 +429,16 @@ export interface Cluster {
   /** Changes which peers may vote in this room, while it runs. Every member can call it. */
   setVoters(voters: 'servers' | 'everyone'): Promise<void>
   /**
-   * Moves the votes of the room to the witness of its signalling server, or back to its devices.
-   * Resolves when that is complete. The link stays the same.
+   * Turns the witness, an end-to-end encrypted sync server, on or off for this room. Moves the
+   * votes of the room to the witness of its signalling server, or back to its devices. Resolves
+   * when that is complete. The link stays the same.
    */
   setWitness(witness: boolean): Promise<void>
+  /** Makes another voter the leader: the member with this id, if you name one. */
   transferLeadership(to?: string): Promise<void>
   /** Returns a token with which a guest signs in (`GuestOptions.token`). */
   invite(guest?: GuestInvitation): Promise<string>
-  /** The guests whom this peer serves (`harmonydb serve --rules`), in the order of their ids. */
+  /** Lists the guests that are connected to this peer (`harmonydb serve --rules`), sorted by id. */
   guests(): ConnectedGuest[]
   /**
    * Blocks a guest, and closes its connections. Takes the id that the rules see. A user with a
@@ -391,13 +446,16 @@ export interface Cluster {
    */
   revoke(id: string): Promise<void>
   /**
-   * Use this only after a majority of the voters is lost for good. Starts a new cluster from this
-   * peer's data; data that only the lost peers had is gone, and unacknowledged writes may appear.
-   * Other survivors then join it with `onConflict: 'merge'`. If the old majority returns, it
-   * remains a separate cluster.
+   * Makes the database writable again after a majority of the voters is lost for good. Use it only
+   * then. Starts a new cluster from this peer's data; data that only the lost peers had is gone,
+   * and unacknowledged writes may appear. Other survivors then join it with `onConflict: 'merge'`.
+   * If the old majority returns, it remains a separate cluster.
    */
   recover(options: { confirmDataLoss: true }): Promise<Recovered>
-  /** Programs of release 0.1 expect no result. */
+  /**
+   * Makes the database writable again. This form fits code for release 0.1, which expects no
+   * result.
+   */
   recover(options: { confirmDataLoss: true }): Promise<void>
   /** Disconnects this peer from all others, or reconnects it, for demonstrations and tests. */
   partition(cut: boolean): void

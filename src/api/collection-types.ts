@@ -21,6 +21,7 @@ type IdColumn<T> = {
   [F in FieldNames<T>]: Field<T, F> extends string | number | bigint | Uint8Array ? F : never
 }[FieldNames<T>]
 
+/** An index of a collection: a list of fields, or an object for a unique or a full-text index. */
 export type IndexDefinition<T> =
   | readonly [Column<T>, ...Column<T>[]]
   | {
@@ -90,6 +91,7 @@ export interface CollectionDefinition<
   readonly references?: R
   readonly totals?: Readonly<Record<string, TotalDefinition>>
   readonly version?: number
+  /** Turns a document of an older version into one that the schema accepts. */
   readonly migrate?: (document: Record<string, unknown>, from: number) => unknown
   /** Exists for the compiler only. */
   readonly of?: {
@@ -129,30 +131,59 @@ export type DefineCollection = <
 /** The documents of a definition: `type Todo = Document<typeof todos>`. */
 export type Document<D> = D extends CollectionDefinition<infer T> ? T : never
 
+/** The calls that read the documents of a collection. */
 export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoNames> {
-  /** With `include`, the documents that its references name are in the place of their ids. */
+  /**
+   * Reads a document by its id, with related documents in the place of the ids that you `include`.
+   */
   get<const I extends Include<Refs>>(
     id: Id,
     options: Options & Including<Refs, I>,
   ): Promise<Included<T, Refs, I> | undefined>
-  /** Returns the document, or `undefined` if there is none with this id. */
+  /**
+   * Reads a document by its id. You get `undefined` if there is none.
+   * @example
+   * ```ts
+   * const task = await db.collections.tasks.get('milk')
+   * console.log(task?.title) // Buy milk
+   * ```
+   */
   get(id: Id, options?: Options): Promise<T | undefined>
+  /** Reads several documents, with related documents in the place of the ids that you `include`. */
   getMany<const I extends Include<Refs>>(
     ids: readonly Id[],
     options: Options & Including<Refs, I>,
   ): Promise<(Included<T, Refs, I> | undefined)[]>
-  /** Reads all documents from one consistent state, in the order of the ids. */
+  /**
+   * Reads several documents from one consistent state, in the order of the ids. A missing one is
+   * `undefined`.
+   * @example
+   * ```ts
+   * const [milk, rent] = await db.collections.tasks.getMany(['milk', 'rent'])
+   * ```
+   */
   getMany(ids: readonly Id[], options?: Options): Promise<(T | undefined)[]>
-  /** With `include`, the documents that references name are in the place of their ids. */
+  /** Finds documents, with related documents in the place of the ids that you `include`. */
   find<const I extends Include<Refs>>(
     query: Q & { filter?: (document: T) => boolean } & Including<Refs, I>,
     options?: Options,
   ): Promise<Included<T, Refs, I>[]>
   /**
-   * Returns the documents that a query selects, from one consistent state, each once. `filter` runs
-   * here, on the documents that the index returns; `limit` counts those that pass it.
+   * Finds the documents that match a {@link Query}. Without a query, you get all of them. They come
+   * from one consistent state, each once. `filter` runs here, on the documents that the index
+   * returns; `limit` counts those that pass it.
+   * @example
+   * ```ts
+   * const open = await db.collections.tasks.find({
+   *   where: { done: false },
+   *   orderBy: { due: 'desc' },
+   *   limit: 20,
+   * })
+   * console.log(open.map(task => task.title)) // [ 'Buy milk' ]
+   * ```
    */
   find(query?: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<T[]>
+  /** Returns one page, with related documents in the place of the ids that you `include`. */
   page<const I extends Include<Refs>>(
     query: Q & { filter?: (document: T) => boolean } & Including<Refs, I>,
     options?: Options,
@@ -161,8 +192,12 @@ export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoName
    * Returns one page of documents, and a cursor for the next one. The cursor is safe in a URL, and
    * is `null` after the last page.
    * @example
-   * const first = await tasks.page({ orderBy: 'due', limit: 20 })
-   * const second = await tasks.page({ orderBy: 'due', limit: 20, after: first.cursor })
+   * ```ts
+   * const { tasks } = db.collections
+   * const first = await tasks.page({ orderBy: 'due', limit: 1 })
+   * const second = await tasks.page({ orderBy: 'due', limit: 1, after: first.cursor })
+   * console.log(second.documents[0]?.title) // Buy milk
+   * ```
    */
   page(
     query?: Q & { filter?: (document: T) => boolean },
@@ -173,37 +208,79 @@ export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoName
     query?: Q & { filter?: (document: T) => boolean; include?: Include<Refs> },
     options?: Options,
   ): Promise<{ index: string | null; sorts: boolean }>
-  /** Ignores `include`, so that it takes the query of a list. */
+  /**
+   * Counts the documents that match a query. It ignores `include`, so you can pass the query of a
+   * list.
+   * @example
+   * ```ts
+   * console.log(await db.collections.tasks.count({ where: { done: false } })) // 1
+   * ```
+   */
   count(query?: Q & { include?: Include<Refs> }, options?: Options): Promise<number>
 }
 
 /** With an `idempotencyKey`, choose the id of an inserted document yourself. */
 export type DocumentWriteOptions = Omit<WriteOptions, 'ifVersion'>
 
+/** The calls that write the documents of a collection. */
 export interface CollectionWriter<T, New, Id, Written, Options> {
-  /** Fails with `EXISTS` if there is a document with this id. */
+  /**
+   * Adds a new document, after checking it against your schema. Fails with `EXISTS` if there is a
+   * document with this id.
+   * @example
+   * ```ts
+   * await db.collections.tasks.insert({ id: 'tea', title: 'Buy tea' })
+   * ```
+   */
   insert(document: New, options?: Options): Promise<Written>
-  /** Inserts the document, or replaces the one with its id. */
+  /**
+   * Inserts a document, or replaces the one with its id (an upsert).
+   * @example
+   * ```ts
+   * await db.collections.tasks.put({ id: 'milk', title: 'Buy oat milk' })
+   * ```
+   */
   put(document: New, options?: Options): Promise<Written>
   /**
    * Inserts all documents or none, and returns a result for each, in order. If one of them fails,
    * the paths in the error's `issues` begin with its position. The limits are those of a
    * transaction.
+   * @example
+   * ```ts
+   * await db.collections.tasks.insertMany([{ title: 'Buy tea' }, { title: 'Call Ada' }])
+   * ```
    */
   insertMany(documents: readonly New[], options?: Options): Promise<Written[]>
-  /** Like `insertMany`, but replaces the documents with these ids. */
+  /**
+   * Inserts or replaces several documents: all of them, or none. Results, errors and limits are
+   * those of `insertMany`.
+   */
   putMany(documents: readonly New[], options?: Options): Promise<Written[]>
   /**
-   * Changes some fields, or everything with a function, which may run again after a conflict.
+   * Changes some fields of a document, and keeps the others. You can also pass a function that
+   * returns the whole new document; it may run again after a conflict.
+   *
    * `undefined` removes an optional field, and leaves one with a default as it is. Fails with
    * `ABSENT` if there is no document with this id. A field may have an operator: `increment`,
    * `arrayUnion`, `arrayRemove` or `patch`.
+   * @example
+   * ```ts
+   * await db.collections.tasks.update('milk', { done: true })
+   * await db.collections.tasks.update('milk', task => ({ ...task, done: !task.done }))
+   * ```
    */
   update(id: Id, change: Partial<T> | Changes<T> | ((document: T) => New), options?: Options): Promise<Written>
-  /** Does nothing if there is no document with this id. */
+  /**
+   * Deletes a document. Does nothing if there is no document with this id.
+   * @example
+   * ```ts
+   * await db.collections.tasks.delete('milk')
+   * ```
+   */
   delete(id: Id, options?: Options): Promise<void>
 }
 
+/** The options of `updateMany` and `deleteMany`. */
 export interface QueryWriteOptions extends DocumentWriteOptions {
   /**
    * False: works in batches at any size. After an error or an abort, earlier batches stay.
@@ -219,7 +296,11 @@ interface QueryWriter<T, New, Q, Options> {
    * Updates the documents that `find` would return: all of them, or none. `{}` selects all. An
    * `undefined` condition is refused, and so is a field that the schema lacks.
    * @example
-   * const { count } = await tasks.updateMany({ where: { state: 'done' } }, { archived: true })
+   * ```ts
+   * const { tasks } = db.collections
+   * const { count } = await tasks.updateMany({ where: { done: false } }, { done: true })
+   * console.log(count) // 1
+   * ```
    */
   updateMany(
     query: Q & { filter?: (document: T) => boolean },
@@ -227,31 +308,54 @@ interface QueryWriter<T, New, Q, Options> {
     options?: Options,
   ): Promise<{ count: number }>
   /**
-   * Like `updateMany`, but deletes them. Fails with `TOO_LARGE` if they do not fit into one
-   * transaction, unless you pass `atomic: false`.
+   * Deletes the documents that match a query, which is checked as in `updateMany`. Fails with
+   * `TOO_LARGE` if they do not fit into one transaction, unless you pass `atomic: false`.
    * @example
-   * await tasks.deleteMany({ where: { due: { lt: lastYear } } }, { atomic: false })
+   * ```ts
+   * await db.collections.tasks.deleteMany({ where: { done: true } })
+   * ```
    */
   deleteMany(query: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<{ count: number }>
 }
 
+/** The result of `insert`, `put` and `update`. */
 export interface WrittenDocument<T> extends Committed {
   /** As it was stored, with the defaults of the schema. */
   document: T
 }
 
+/**
+ * The documents of one collection, such as `db.collections.tasks`. Select them with a
+ * {@link Query}. For writes that work offline, use `db.draft`.
+ */
 export interface Collection<T, New, Id, Q, Refs = NoNames>
   extends CollectionReader<T, Id, Q, ReadOptions, Refs>,
     CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions>,
     QueryWriter<T, New, Q, QueryWriteOptions> {
-  /** With `include`, the result also changes when an included document does. */
+  /** Returns a live query with related documents. It also updates when an included one changes. */
   live<const I extends Include<Refs>>(query: Q & Including<Refs, I>): Live<readonly Included<T, Refs, I>[]>
-  /** The documents that a query selects, kept up to date. Equal queries share one result. */
+  /**
+   * Returns a live query: a list of the matching documents that updates automatically. Pass it to
+   * `useLive`, or `subscribe` to it. Equal queries share one result.
+   * @example
+   * ```ts
+   * const open = db.collections.tasks.live({ where: { done: false }, orderBy: 'due' })
+   * const unsubscribe = open.subscribe(tasks => console.log(tasks))
+   * ```
+   */
   live(query?: Q): Live<readonly T[]>
+  /** Returns a live query of one document, with the related documents that you `include`. */
   liveOne<const I extends Include<Refs>>(id: Id, options: Including<Refs, I>): Live<Included<T, Refs, I> | null>
-  /** The document with this id, or `null`. */
+  /**
+   * Returns a live query of one document. Its result is `null` if there is none with this id.
+   * @example
+   * ```ts
+   * const task = await db.collections.tasks.liveOne('milk').ready
+   * console.log(task?.title) // Buy milk
+   * ```
+   */
   liveOne(id: Id): Live<T | null>
-  /** How many documents a query selects. */
+  /** Returns a live query of the number of matching documents. */
   liveCount(query?: Q & { include?: Include<Refs> }): Live<number>
 }
 

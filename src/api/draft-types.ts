@@ -12,11 +12,15 @@ export interface DraftRefusal {
   readonly reason: string
 }
 
-/** A call of a mutator. It is kept on this device until it is committed or dismissed. */
+/**
+ * An optimistic write, from `db.draft` or `db.mutate`. It is kept on this device until it is
+ * committed or dismissed.
+ */
 export interface Draft<Returned = { result?: unknown }> {
   readonly id: string
   readonly mutator: string
   readonly args: unknown
+  /** `kept` and `sending` mean that the write is pending. The other two states are final. */
   readonly state: 'kept' | 'sending' | 'committed' | 'refused'
   /** Why it was refused: the message of what the mutator threw, or the text of a write rule. */
   readonly reason: string | undefined
@@ -38,8 +42,8 @@ export interface Draft<Returned = { result?: unknown }> {
   /** Removes a refused draft from `Database.drafts`. */
   readonly dismiss: () => Promise<void>
   /**
-   * Takes back a draft that waits to be sent: it will not take effect. Fails with `CONFLICT` if it
-   * was sent already.
+   * Cancels a pending write, so that it will not take effect. Fails with `CONFLICT` if it was sent
+   * already.
    */
   readonly withdraw: () => Promise<void>
 }
@@ -51,21 +55,38 @@ export interface DocumentDraft<T> extends Draft {
 }
 
 /**
- * The writes of a collection as drafts. Each returns at once, and throws `VALIDATION` for what the
- * schema refuses.
+ * The optimistic writes of one collection, such as `db.draft.tasks`. Each returns immediately,
+ * works offline, and throws `VALIDATION` for what the schema refuses.
  */
 export interface DraftCollection<T, New, Id> {
-  /** The draft is refused if there is a document with this id. */
+  /**
+   * Adds a new document optimistically. The draft is refused if there is a document with this id.
+   * @example
+   * ```ts
+   * const { document } = db.draft.tasks.insert({ title: 'Buy tea' })
+   * console.log(document.done) // false
+   * ```
+   */
   insert(document: New): DocumentDraft<T>
-  /** Inserts the document, or replaces the one with its id. */
+  /** Inserts a document optimistically, or replaces the one with its id. */
   put(document: New): DocumentDraft<T>
   /**
-   * Changes these fields, and keeps what others have written to the rest. The draft is refused if
-   * the document is gone by then. An operator, such as `increment(1)`, works on the value that the
-   * field has at the commit.
+   * Changes some fields optimistically, and keeps what others have written to the rest. The draft
+   * is refused if the document is gone by then. An operator, such as `increment(1)`, works on the
+   * value that the field has at the commit.
+   * @example
+   * ```ts
+   * db.draft.tasks.update('milk', { done: true })
+   * ```
    */
   update(id: Id, change: Partial<T> | Changes<T>): Draft
-  /** Does nothing if there is no document with this id. */
+  /**
+   * Deletes a document optimistically. Does nothing if there is no document with this id.
+   * @example
+   * ```ts
+   * db.draft.tasks.delete('milk')
+   * ```
+   */
   delete(id: Id): Draft
 }
 

@@ -1,20 +1,28 @@
 /** The type of live results. Exported through `types.ts`. */
 
 /**
- * A result that stays up to date. It fits React's `useSyncExternalStore`, and is a Svelte store.
- * All live results of a database always show the same commit.
+ * A live query: a result that updates automatically. It fits React's `useSyncExternalStore`, and is
+ * a Svelte store. All live results of a database always show the same commit.
  */
 export interface Live<T> {
-  /** `undefined` until the first result, and after FORBIDDEN or UNAUTHORIZED. */
+  /**
+   * The latest result. It is `undefined` while loading, and after `FORBIDDEN` or `UNAUTHORIZED`.
+   */
   readonly current: T | undefined
   /** What the last run threw. `undefined` after a run that worked. */
   readonly error: unknown
   /** Resolves with the first result. The same promise each time, unless the result fails. */
   readonly ready: Promise<T>
   /**
-   * Calls the listener at once with what there is, then after each change, until you call the
-   * returned function. Five seconds after its last listener has gone, a result is dropped; using it
-   * again starts it again.
+   * Calls your listener immediately and after each change, until you call the returned function.
+   * Five seconds after its last listener has gone, a result is dropped; using it again starts it
+   * again.
+   * @example
+   * ```ts
+   * const unsubscribe = db.collections.tasks.live().subscribe(tasks => {
+   *   console.log(tasks ?? 'Loading')
+   * })
+   * ```
    */
   readonly subscribe: (listener: (value: T | undefined) => void) => () => void
 }

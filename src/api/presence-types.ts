@@ -17,17 +17,25 @@ export interface PresenceEntry<S = PresenceState> {
   readonly state: S
 }
 
-/** Which tabs are here, and passing messages between them. Nothing of it is stored. */
+/** Who is online, and messages between their tabs: `db.presence`. Nothing of it is stored. */
 export interface Presence {
   /** Names this tab until the database is closed. */
   readonly id: string
   /**
-   * Replaces this tab's state, a value of at most 8 KiB. `null` takes the tab off the list. Call it
-   * as often as you like: only the newest state is sent.
+   * Shows this tab to the others with a state, such as a name or a cursor. The value replaces the
+   * previous one, and has at most 8 KiB. `null` takes the tab off the list. Call it as often as you
+   * like: only the newest state is sent.
    * @throws INVALID_VALUE, TOO_LARGE, FORBIDDEN (the rules have no presence for guests), CLOSED
+   * @example
+   * ```ts
+   * db.presence.set({ name: 'Ada', cursor: [120, 48] })
+   * ```
    */
   set(state: unknown): void
-  /** All tabs that have a state, also this one, in the order of their ids. */
+  /**
+   * Returns a live query of who is online. It has all tabs with a state, also this one, in the
+   * order of their ids.
+   */
   live<S = PresenceState>(): Live<readonly PresenceEntry<S>[]>
   /**
    * Sends a message to all other tabs that are connected now. It arrives at most once.

@@ -82,14 +82,24 @@ type ByWords<T, I> = {
     : never
 }[keyof I & string]
 
-/** One value of the field has to meet all of these. One that is `undefined` is left out. */
+/**
+ * The comparisons that a field can have in `where`. One value of the field has to meet all of
+ * these. One that is `undefined` is left out.
+ */
 export interface Operators<V> {
+  /** Equal to this value. */
   eq?: V | null | undefined
+  /** Equal to one of these values. */
   anyOf?: readonly (V | null | undefined)[] | undefined
+  /** Greater than this value. */
   gt?: NonNullable<V> | undefined
+  /** Greater than or equal to this value. */
   gte?: NonNullable<V> | undefined
+  /** Less than this value. */
   lt?: NonNullable<V> | undefined
+  /** Less than or equal to this value. */
   lte?: NonNullable<V> | undefined
+  /** A string that begins with this text. */
   startsWith?: ([Extract<V, string>] extends [never] ? never : string) | undefined
 }
 /** An object has no order, so a condition can only ask whether it is missing. */
@@ -126,7 +136,11 @@ type At<T, P> = unknown extends T
  * a missing value, and `undefined` is no condition. A list matches if one of its elements does. A
  * name with dots leads to a nested field. `or` lists conditions of which one has to hold.
  * @example
- * { owner: 'ada', or: [{ state: 'open' }, { due: { lt: today } }] }
+ * ```ts
+ * await db.collections.tasks.find({
+ *   where: { done: false, or: [{ tags: 'urgent' }, { due: { lt: new Date() } }] },
+ * })
+ * ```
  */
 export type Where<T> = {
   readonly [P in Path<T> | 'or']?:
@@ -137,21 +151,27 @@ type Path<T> = Paths<T, [1, 2, 3, 4]>
 
 type SortField<T> = Path<T> | { readonly [P in Path<T>]?: 'asc' | 'desc' | undefined }
 
+/** The options of a query that filter and sort. */
 interface Selecting<T> {
+  /** Keeps only the documents that meet these conditions. */
   where?: Where<T> | undefined
   /**
    * Sorts by these fields, and then by id. Missing values count as the smallest.
    * @example
-   * orderBy: [{ due: 'desc' }, 'title']
+   * ```ts
+   * await db.collections.tasks.find({ orderBy: [{ due: 'desc' }, 'title'] })
+   * ```
    */
   orderBy?: SortField<T> | readonly SortField<T>[] | undefined
 }
 
+/** The options of a query that choose a part of its result. */
 export interface Page<T> {
+  /** Returns the documents in the opposite order. */
   reverse?: boolean | undefined
   /** Skips this many documents. They are still read, so `after` is quicker for late pages. */
   offset?: number | undefined
-  /** Default: no limit. */
+  /** The maximum number of documents. Default: no limit. */
   limit?: number | undefined
   /** The result continues after this document, or after this cursor from `page`. */
   after?: T | string | null | undefined
@@ -162,7 +182,8 @@ type AnyRow<T, R> = [R] extends [never] ? T : T | { [F in keyof T]: F extends R 
 
 /**
  * Selects documents with `where`, and sorts them with `orderBy`. An index that fits is used
- * automatically.
+ * automatically. {@link Where} has the conditions, {@link Selecting} the order, and {@link Page}
+ * `limit` and `after`.
  *
  * You can also name an `index`, and get its order: `eq` has values for the first columns, and a
  * range (`gt`, `gte`, `lt`, `lte`, `startsWith`) may follow on the next one. A range never matches

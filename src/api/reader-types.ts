@@ -12,6 +12,7 @@ export type KeyPart = Uint8Array | string | number | bigint | boolean
  */
 export type Key = readonly KeyPart[] | KeyPart
 
+/** A key with its value and its version. */
 export interface Entry<V = unknown> {
   key: readonly KeyPart[]
   value: V
@@ -26,13 +27,16 @@ export interface Entry<V = unknown> {
 export type Range = { prefix: Key } | { start?: Key; end?: Key } | { prefix: Key; start?: Key; end?: Key }
 
 export interface ScanOptions extends ReadOptions {
+  /** The maximum number of entries. Default: no limit. */
   limit?: number | undefined
+  /** Starts at the end of the range, and reads backwards. */
   reverse?: boolean | undefined
   /**
    * Continues an earlier scan of the same range and direction after its last entry, at the same
    * version. `''` starts from the beginning.
    */
   cursor?: string | undefined
+  /** Leaves the values out. */
   keysOnly?: boolean | undefined
 }
 
@@ -52,28 +56,54 @@ export interface Scan<V = unknown> extends AsyncIterable<Entry<V>> {
   readonly cursor: string
 }
 
+/** The calls that read keys, which databases, transactions and snapshots all have. */
 export interface Reader {
-  /** Returns the value, or `undefined` if the key is absent. */
+  /**
+   * Reads the value of a key. You get `undefined` if the key does not exist.
+   * @example
+   * ```ts
+   * await db.put('theme', 'dark')
+   * console.log(await db.get<string>('theme')) // dark
+   * ```
+   */
   get<V = unknown>(key: Key, options?: ReadOptions): Promise<V | undefined>
+  /**
+   * Reads a key together with its version, which you can pass to a write as `ifVersion`. You get
+   * `undefined` if the key does not exist.
+   */
   getEntry<V = unknown>(key: Key, options?: ReadOptions): Promise<Entry<V> | undefined>
   /**
-   * Reads all keys from one consistent state, in order. Small byte arrays may share a buffer: see
-   * `Scan.toArray`.
+   * Reads the values of several keys from one consistent state, in the order of the keys. Small
+   * byte arrays may share a buffer: see `Scan.toArray`.
    */
   getMany<V = unknown>(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]>
+  /**
+   * Reads a range of keys in order, from one consistent state. Reading starts when you iterate the
+   * result, or call `toArray()`.
+   * @example
+   * ```ts
+   * await db.put(['user', 1], 'Ada')
+   * for await (const { key, value } of db.scan({ prefix: 'user' })) {
+   *   console.log(key[1], value) // 1 Ada
+   * }
+   * ```
+   */
   scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V>
 }
 
+/** One write in a `batch`. */
 export type Op = { type: 'put'; key: Key; value: unknown } | { type: 'delete'; key: Key }
 
+/** A condition of a `batch`: the key has this version or, with `null`, does not exist. */
 export interface Check {
   key: Key
   version: string | null
 }
 
 declare global {
-  /** The host's own type. It is declared here for programs that are compiled without its types. */
+  // The host's own type. It is declared here for programs that are compiled without its types.
   interface ReadableStream<R> {
+    /** Stops reading the stream. */
     cancel(reason?: unknown): Promise<void>
   }
 }

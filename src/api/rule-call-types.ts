@@ -6,6 +6,7 @@ import type { WriteOptions } from './call-types.ts'
 import type { CollectionDefinitions, NoNames } from './collection-types.ts'
 import type { Draft } from './draft-types.ts'
 
+/** The options of a function of `db.call`. */
 export type DirectCallOptions = Pick<WriteOptions, 'idempotencyKey' | 'signal' | 'timeoutMs'>
 
 // biome-ignore lint/suspicious/noExplicitAny: with `unknown`, an untyped page could use no result

@@ -5,6 +5,7 @@ import type { Draft } from './draft-types.ts'
 import type { KeyPart } from './reader-types.ts'
 import type { TimerFailure } from './timer-types.ts'
 
+/** Sizes and counters, from `db.status()`. */
 export interface Status {
   storage: {
     /** `memory`, `opfs`, `indexeddb`, or the path of the directory. */
@@ -83,6 +84,7 @@ export interface Status {
   }
   /** Ids of peers from closed tabs that this tab keeps running (`OpenOptions.adopt`). */
   adopted: readonly string[]
+  /** Calls that are waiting. */
   queues: { pendingWrites: number; pendingReads: number; bytes: number; bytesMax: number }
   /**
    * Locks of all transactions of the cluster, if this peer is the leader: `spans` held or
@@ -102,6 +104,7 @@ export interface Status {
    * 1,024 transactions with 65,536 keys, 1,024 ranges and 32 MiB.
    */
   prepared: { transactions: number; keys: number; bytes: number }
+  /** Network traffic. */
   frames: { sent: number; received: number; bytesSent: number; bytesReceived: number; bytesInFlight: number }
   /** The spaces that exist (`Database.space`). The numbers above include them. */
   spaces: readonly SpaceStatus[]
@@ -117,7 +120,9 @@ export interface SpaceStatus {
   bytes: number
 }
 
+/** What the option `onEvent` receives. Tell the events apart by their `type`. */
 export type DatabaseEvent =
+  /** The database is open. `storage` says where its data is. */
   | { type: 'opened'; storage: string }
   /** The data moved here from another kind of browser storage. */
   | { type: 'moved'; from: string; to: string }
@@ -152,7 +157,9 @@ export type DatabaseEvent =
    * own. It stays as it is, and `tabs: 'separate'` opens it.
    */
   | { type: 'otherData'; slot: number; message: string }
+  /** This peer's role has changed. */
   | { type: 'role'; role: ClusterStatus['role']; term: number }
+  /** The health of the cluster has changed. */
   | { type: 'health'; health: Health }
   /**
    * The room has lacked these voters, and with them its quorum, for 30 seconds. Ask the user to
@@ -168,7 +175,9 @@ export type DatabaseEvent =
   | { type: 'roomMoved'; message: string }
   /** The rule `access` says something else of this user now. With `false`, drafts are refused. */
   | { type: 'access'; access: Access }
+  /** A member, its vote or its connection has changed. */
   | { type: 'member'; id: string; change: 'joined' | 'left' | 'promoted' | 'demoted' | 'connected' | 'disconnected' }
+  /** A connection to another peer has failed. */
   | { type: 'link'; id: string; message: string }
   /**
    * A new `unique` index could not be completed: these two documents have the same values. Change
@@ -200,6 +209,12 @@ export type DatabaseEvent =
   | { type: 'replaced'; message: string }
   /** A draft of this device was refused. It stays in `Database.drafts` until it is dismissed. */
   | { type: 'refused'; draft: Draft }
+  /** `timerFailed`: a try of a job or an action has failed on this peer. */
   | TimerFailure
+  /** A signalling server is up or down. */
   | { type: 'signaling'; state: 'open' | 'down'; message: string }
+  /**
+   * Something has failed outside of any call. `STORAGE_LOST` and `CORRUPT` end the peer, unless
+   * they are about the witness.
+   */
   | { type: 'error'; error: HarmonyError }

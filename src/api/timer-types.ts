@@ -35,19 +35,28 @@ export interface TimerFilter {
 
 /** The timers of the database. Reads are linearizable. Guests get `FORBIDDEN`. */
 export interface Timers {
-  /** The earliest come first. */
+  /** Lists the scheduled and the failed jobs and actions, the earliest first. */
   list(filter?: TimerFilter): Promise<Timer[]>
+  /** Reads the timer with this id. You get `undefined` if there is none. */
   get(id: string): Promise<Timer | undefined>
   /**
    * Makes a timer due now. A failed one gets ten more tries.
    * @returns False if there is no such timer, or if it is running.
    */
   retry(id: string): Promise<boolean>
-  /** @returns False if there is no such timer. An action that has begun goes on. */
+  /**
+   * Cancels a scheduled job or action, or removes a failed one.
+   * @returns False if there is no such timer. An action that has begun goes on.
+   */
   delete(id: string): Promise<boolean>
-  /** No peer begins a job or an action until `resume`. Timers can still be scheduled. */
+  /**
+   * Keeps all peers from starting jobs and actions, until you call `resume`. Timers can still be
+   * scheduled.
+   */
   pause(): Promise<void>
+  /** Lets jobs and actions run again after `pause`. */
   resume(): Promise<void>
+  /** Tells whether jobs and actions are paused. */
   isPaused(): Promise<boolean>
 }
 

@@ -52,8 +52,9 @@ type SumOf<S> = S extends TotalType<unknown, infer Sum> ? Sum : never
 
 interface TotalReader<Totals, Options> {
   /**
-   * The total of one group, or 0 if it has no documents. `values` has one value for each field in
-   * `by`; `null` stands for a missing one.
+   * Reads a count or a sum that you have declared in `totals`, for one group. It is 0 if the group
+   * has no documents. `values` has one value for each field in `by`; `null` stands for a missing
+   * one.
    */
   total<N extends keyof Totals & string>(
     name: N,
@@ -62,7 +63,7 @@ interface TotalReader<Totals, Options> {
 }
 
 interface LiveTotalReader<Totals> {
-  /** The total of one group, kept up to date. */
+  /** Returns a live query of the count or sum of one group. */
   liveTotal<N extends keyof Totals & string>(name: N, ...group: Group<Totals[N], []>): Live<SumOf<Totals[N]>>
 }
 

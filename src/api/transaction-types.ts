@@ -11,7 +11,9 @@ import type { AbortSignalLike, Committed } from './call-types.ts'
  */
 export type Isolation = 'serializable' | 'snapshot' | 'read-committed'
 
+/** The options of `db.transaction` and `db.begin`. */
 export interface TransactionOptions {
+  /** The isolation level. Default: `serializable`. */
   isolation?: Isolation | undefined
   /**
    * - `optimistic` (default): locks only what it reads with `forUpdate`, and checks for conflicts
@@ -41,6 +43,7 @@ export interface TransactionOptions {
    * of the first one, so let the function recognise that.
    */
   idempotencyKey?: string | undefined
+  /** An `AbortSignal` that cancels the call. */
   signal?: AbortSignalLike | undefined
 }
 
@@ -76,8 +79,9 @@ export interface PreparedTransaction {
 }
 
 export interface CallOptions {
+  /** An `AbortSignal` that cancels the call. */
   signal?: AbortSignalLike | undefined
-  /** Default: 10,000. */
+  /** How long the call may take, in milliseconds. Default: 10,000. */
   timeoutMs?: number | undefined
 }
 
@@ -88,7 +92,10 @@ export type DecideOptions = CallOptions
  * timeout; the newest 4,096 decisions are remembered.
  */
 export interface PreparedTransactions {
+  /** Lists the prepared transactions that still wait for a decision. */
   list(options?: DecideOptions): Promise<PreparedTransaction[]>
+  /** Commits a prepared transaction, which makes its writes visible. */
   commit(id: string, options?: DecideOptions): Promise<Committed>
+  /** Rolls a prepared transaction back, and discards its writes. */
   rollback(id: string, options?: DecideOptions): Promise<void>
 }

@@ -120,6 +120,7 @@ export interface LiveState<C = NoNames> extends Reader {
 export interface Snapshot<C = NoNames> extends LiveState<C>, AsyncDisposable {
   /** The version of the newest commit in the snapshot. */
   readonly version: string
+  /** Releases the snapshot, and the disk space that it holds. */
   close(): Promise<void>
 }
 
@@ -130,17 +131,24 @@ export interface PastVersion<V = unknown> {
 }
 
 /**
+ * The `tx` of a transaction, a mutator or a job. Its writes are committed together, or not at all.
  * Reads see the transaction's own writes, and a scan those from before it began. Their version is
  * all zeros until the commit.
  */
 export interface Transaction<C = NoNames> extends Reader {
-  /** The guest who has called this mutator. Everywhere else its `id` is `member`. */
+  /** The user who has called this function on a host. Everywhere else its `id` is `member`. */
   readonly who: Who
+  /** Reads the value of a key. You get `undefined` if the key does not exist. */
   get<V = unknown>(key: Key, options?: ReadOptions & LockOption): Promise<V | undefined>
+  /** Reads a key together with its version. You get `undefined` if the key does not exist. */
   getEntry<V = unknown>(key: Key, options?: ReadOptions & LockOption): Promise<Entry<V> | undefined>
+  /** Reads the values of several keys, in the order of the keys. */
   getMany<V = unknown>(keys: readonly Key[], options?: ReadOptions & LockOption): Promise<(V | undefined)[]>
+  /** Reads a range of keys in order. */
   scan<V = unknown>(range?: Range, options?: ScanOptions & LockOption): Scan<V>
+  /** Stores a value under a key when the transaction commits. */
   put(key: Key, value: unknown): void
+  /** Deletes a key when the transaction commits. */
   delete(key: Key): void
   /**
    * Adds to the number under a key when the transaction commits. That causes no conflict, unless
@@ -150,18 +158,28 @@ export interface Transaction<C = NoNames> extends Reader {
   /** This peer's time in milliseconds since 1970. It stays the same throughout one attempt. */
   readonly nowMs: number
   /**
-   * Sets a timer for the job or action with this name (`OpenOptions.jobs`), if the transaction
-   * commits. Returns the id of the timer.
+   * Schedules a background job or an action, and returns the id of its timer. The name is one of
+   * the options `jobs` and `actions`. The timer is set only if the transaction commits.
+   * @example
+   * ```ts
+   * await db.transaction(tx => {
+   *   tx.schedule('remind', { task: 'milk' }, { afterMs: 3_600_000 })
+   * })
+   * ```
    */
   schedule(name: string, args?: unknown, options?: ScheduleOptions): string
-  /** Deletes the timer with this id, if there is one. */
+  /** Cancels the timer with this id, if there is one. */
   unschedule(id: string): void
   /**
-   * The same transaction in another space. What it does in several spaces is committed together, or
-   * not at all.
+   * Returns the same transaction for another space. What it does in several spaces is committed
+   * together, or not at all.
    */
   in(space: KeySpace): Transaction<C>
+  /**
+   * Reads and writes documents in this transaction: each name is a {@link TransactionCollection}.
+   */
   readonly collections: TransactionCollections<C>
+  /** Cancels the transaction by throwing, so that nothing is written. */
   abort(reason?: unknown): never
 }
 
@@ -170,27 +188,29 @@ export interface Transaction<C = NoNames> extends Reader {
  * disposed of unfinished, or after `timeoutMs`.
  */
 export interface OpenTransaction<C = NoNames> extends Transaction<C>, AsyncDisposable {
+  /** Saves all writes of the transaction. After a `CONFLICT`, begin a new one and try again. */
   commit(): Promise<Committed>
   /**
-   * Checks for conflicts like `commit`, then keeps the writes pending until `Database.prepared`
-   * commits or rolls them back, on any peer and even after restarts. Until then the writes are
-   * invisible, and other writes to the keys it writes or depends on fail with a retryable
-   * `CONFLICT`.
+   * Runs the first phase of a two-phase commit. Checks for conflicts like `commit`, then keeps the
+   * writes pending until `Database.prepared` commits or rolls them back, on any peer and even after
+   * restarts. Until then the writes are invisible, and other writes to the keys it writes or
+   * depends on fail with a retryable `CONFLICT`.
    */
   prepare(options?: PrepareOptions): Promise<Prepared>
+  /** Ends the transaction, and discards its writes. */
   rollback(): Promise<void>
 }
 
 /** A range of a space. Default: of the database itself. */
 export type SpaceRange = Range & { readonly space?: KeySpace }
 
-/**
- * `since`: a version for each range, in the same order: `versions` of an earlier batch.
- * `whole`: delivers all watched parts of a transaction together.
- */
+/** The options of `db.watchAll`. */
 export interface WatchAllOptions {
+  /** A version for each range, in the same order: `versions` of an earlier batch. */
   since?: readonly string[] | undefined
+  /** Delivers all watched parts of a transaction together. */
   whole?: boolean | undefined
+  /** An `AbortSignal` that ends the watch. */
   signal?: AbortSignalLike | undefined
 }
 
@@ -204,38 +224,99 @@ export interface SpaceBatch<V = unknown> extends WatchBatch<V> {
 
 /** What the database itself and each of its spaces have. */
 export interface KeySpace<C = NoNames> extends Reader {
+  /**
+   * Stores a value under a key, replacing any value that is there. It resolves once the write is on
+   * disk: in a shared database, on the disks of a majority of the voters.
+   * @example
+   * ```ts
+   * await db.put(['user', 1], { name: 'Ada', joined: new Date() })
+   * ```
+   */
   put(key: Key, value: unknown, options?: WriteOptions): Promise<Committed>
+  /**
+   * Deletes a key and its value. It is no error if the key does not exist.
+   * @example
+   * ```ts
+   * await db.delete(['user', 1])
+   * ```
+   */
   delete(key: Key, options?: WriteOptions): Promise<Committed>
   /**
-   * Adds a safe integer or a bigint to the number under a key, and returns the sum. An absent key
-   * is
-   * 0. Callers never conflict with each other. Fails with `BOUND` if the sum would cross a bound.
+   * Increments the number under a key atomically, and returns the sum as `value`. Pass a safe
+   * integer, which may be negative. A missing key counts as zero. Callers never conflict with each
+   * other. Fails with `BOUND` if the sum would cross `min` or `max`.
+   * @example
+   * ```ts
+   * await db.put('stock', 3)
+   * const { value } = await db.add('stock', -1, { min: 0 })
+   * console.log(value) // 2
+   * ```
    */
   add(key: Key, delta: number, options?: AddOptions): Promise<Added>
+  /** Increments the number under a key by a bigint, and returns the sum as a bigint. */
   add(key: Key, delta: bigint, options?: AddOptions): Promise<Added<bigint>>
+  /** Increments the number under a key by a safe integer or a bigint, and returns the sum. */
   add(key: Key, delta: number | bigint, options?: AddOptions): Promise<Added<number | bigint>>
-  /** Writes everything or nothing, in order. Fails with `CONFLICT` if a check does not hold. */
+  /**
+   * Writes several keys atomically: all of them in order, or none. Fails with `CONFLICT` if a check
+   * does not hold.
+   * @example
+   * ```ts
+   * await db.batch([
+   *   { type: 'put', key: ['order', 1], value: 'lamp' },
+   *   { type: 'delete', key: 'cart' },
+   * ])
+   * ```
+   */
   batch(ops: readonly (Op | AddOp)[], options?: WriteOptions & { check?: readonly Check[] }): Promise<Committed>
   /**
-   * Runs `fn` and commits its writes atomically. After a conflict `fn` runs again, so it should
-   * have no side effects. If `fn` throws, nothing is written.
+   * Runs your function as a transaction, and commits all its writes or none. After a conflict `fn`
+   * runs again, so it should have no side effects. If `fn` throws, nothing is written.
+   * @example
+   * ```ts
+   * await db.transaction(async tx => {
+   *   const task = await tx.collections.tasks.update('milk', { done: true })
+   *   tx.put('lastDone', task.title)
+   * })
+   * ```
    */
   transaction<T>(fn: (tx: Transaction<C>) => T | Promise<T>, options?: TransactionOptions): Promise<T>
   /** Starts a transaction that you commit or roll back yourself. It is not retried on conflict. */
   begin(options?: TransactionOptions): Promise<OpenTransaction<C>>
   /**
-   * Yields each commit that changes a range or a list of keys, from now on or after `since`: in
-   * order, once each. Slow consumers are never dropped: they read from the log at their own pace.
-   * Invalid arguments reject in the iteration.
+   * Streams the changes to a range or a list of keys. You get each commit once and in order, from
+   * now on or after the version `since`. Slow consumers are never dropped: they read from the log
+   * at their own pace. Invalid arguments reject in the iteration.
+   * @example
+   * ```ts
+   * const { version } = await db.put(['user', 1], 'Ada')
+   * await db.put(['user', 2], 'Bob')
+   * for await (const { events } of db.watch({ prefix: 'user' }, { since: version })) {
+   *   console.log(events[0]?.value) // Bob
+   *   break
+   * }
+   * ```
    */
   watch<V = unknown>(target: Range | readonly Key[], options?: WatchOptions): AsyncIterableIterator<WatchBatch<V>>
   /**
-   * Returns a result that stays up to date. `read` runs now, and again after every commit that
-   * changes something that it has read. `key` says which function this is, with all values that it
-   * uses: equal keys share one result. Works without a connection.
+   * Turns a function that reads into a live query, whose result updates automatically. `read` runs
+   * now, and again after every commit that changes something that it has read. `key` says which
+   * function this is, with all values that it uses: equal keys share one result. Works without a
+   * connection.
+   * @example
+   * ```ts
+   * const progress = db.live(['progress'], async ({ collections: { tasks } }) => ({
+   *   done: await tasks.count({ where: { done: true } }),
+   *   all: await tasks.count(),
+   * }))
+   * console.log(await progress.ready) // { done: 1, all: 2 }
+   * ```
    */
   live<T>(key: readonly unknown[], read: (state: LiveState<C>) => T | Promise<T>): Live<T>
-  /** Takes a snapshot of the newest state, or of an older one if `consistency` allows it. */
+  /**
+   * Takes a read-only snapshot, which later writes do not change. It has the newest state, or an
+   * older one if `consistency` allows it. Close it when you are done.
+   */
   snapshot(options?: ReadOptions): Promise<Snapshot<C>>
   /**
    * Reads the database as it was at an earlier version, for example that of a `put`. Needs
@@ -244,31 +325,45 @@ export interface KeySpace<C = NoNames> extends Reader {
    */
   at(version: string): Promise<LiveState<C>>
   /**
-   * Yields the changes of a key, the newest first, as far back as they are kept
-   * (`OpenOptions.history`).
+   * Lists the past values of a key, the newest first. It goes as far back as the option `history`
+   * keeps them.
    */
   history<V = unknown>(key: Key, options?: ReadOptions): AsyncIterableIterator<PastVersion<V>>
   /**
-   * Reads a key synchronously from this peer's memory, with `local` consistency. Returns the entry,
-   * `null` if the key is absent, or `undefined` if memory cannot answer right now: use `get` then.
-   * In browsers this needs a cross-origin isolated page.
+   * Reads a key synchronously from memory, with `local` consistency. Returns the entry, or `null`
+   * if the key does not exist. You get `undefined` if the key is not cached, or during a write: use
+   * `get` then. In browsers this needs a cross-origin isolated page.
    */
   peek<V = unknown>(key: Key): Entry<V> | null | undefined
   /**
-   * Streams everything as it is now, for `import`. `Database.export` includes all spaces, as
-   * they are at one moment; `Space.export` has that space alone. Memory stays small, and others can
-   * write meanwhile. Reading the stream fails with `SNAPSHOT_TOO_OLD` if it pauses for ten minutes.
+   * Streams a backup of all data, which you can restore with `import`. `Database.export` includes
+   * all spaces, as they are at one moment; `Space.export` has that space alone. Memory stays small,
+   * and others can write meanwhile. Reading the stream fails with `SNAPSHOT_TOO_OLD` if it pauses
+   * for ten minutes.
+   * @example
+   * ```ts
+   * const backup = await new Response(db.export()).blob()
+   * await db.import(backup, { replace: true })
+   * ```
    */
   export(options?: ExportOptions): ExportStream
   /**
-   * Stores an export, in either format, also compressed by gzip. The database must be empty
-   * (`EXISTS`), unless you pass `replace`. With it, the import is all or nothing.
-   * Without it, import the same file again after an interruption: it continues.
+   * Restores a backup from `export`, in either format, also compressed by gzip. The database must
+   * be empty (`EXISTS`), unless you pass `replace`. With it, the import is all or nothing. Without
+   * it, import the same file again after an interruption: it continues.
    */
   import(file: ImportSource, options?: ImportOptions): Promise<void>
   /** Lists, commits and rolls back prepared transactions (see `OpenTransaction.prepare`). */
   readonly prepared: PreparedTransactions
-  /** The collections that `open` was given (`OpenOptions.collections`). */
+  /**
+   * Reads and writes your documents. It has a {@link Collection} for each name in the option
+   * `collections`.
+   * @example
+   * ```ts
+   * const { tasks } = db.collections
+   * console.log(await tasks.count()) // 2
+   * ```
+   */
   readonly collections: Collections<C>
 }
 
@@ -285,61 +380,105 @@ export interface Space<C = NoNames> extends KeySpace<C> {
   drop(options?: CallOptions): Promise<void>
 }
 
+/** An open database: the `db` that `openDatabase` gives you. */
 export interface Database<C = NoNames, M = NoNames, Calls = UntypedCalls> extends KeySpace<C>, AsyncDisposable {
   /**
-   * The space with this name, a key of up to 1,000 bytes. Its first write creates it; until then,
-   * reads find nothing. There can be 64 spaces. Use one only for data that needs a log of its own:
-   * see `docs/reference/spaces.md`.
+   * Returns a space: a part of the database with a replicated log of its own. Most apps need none,
+   * and separate their data by collections or key prefixes.
+   *
+   * The name is a key of up to 1,000 bytes. The first write creates the space; until then, reads
+   * find nothing. There can be 64 spaces.
    */
   space(name: Key): Space<C>
-  /** All spaces that exist, in the order of their names. */
+  /** Lists all spaces, sorted by name. */
   spaces(options?: CallOptions): Promise<Space<C>[]>
   /**
-   * Watches ranges in several spaces, each as `watch` does. Between spaces there is no order. With
-   * `whole`, it yields lists: one commit, or all watched parts of a transaction.
+   * Streams the changes in several spaces, and keeps transactions together. Each list has one
+   * commit, or all watched parts of a transaction.
    */
   watchAll<V = unknown>(
     ranges: readonly SpaceRange[],
     options: WatchAllOptions & { whole: true },
   ): AsyncIterableIterator<SpaceBatch<V>[]>
+  /**
+   * Streams the changes in several spaces, each as `watch` does. Between spaces there is no order.
+   */
   watchAll<V = unknown>(
     ranges: readonly SpaceRange[],
     options?: WatchAllOptions & { whole?: false },
   ): AsyncIterableIterator<SpaceBatch<V>>
+  /** Shares the database with other devices, and tells you the state of the connection. */
   readonly cluster: Cluster
-  /** Which tabs are here now, and passing messages between them. Nothing of it is stored. */
+  /** Tells you who is online, and passes messages between their tabs. Nothing of it is stored. */
   readonly presence: Presence
-  /** The jobs and actions that are scheduled, or have failed (`Transaction.schedule`). */
+  /** Lists, retries and cancels the background jobs and actions that `tx.schedule` has set. */
   readonly timers: Timers
   /**
-   * Calls a mutator now or, without a quorum, as soon as there is one. The call survives restarts
-   * and takes effect once. Needs `OpenOptions.mutators`, except in a room of a host.
+   * Calls one of your `mutators` as an optimistic write, which also works offline. The call
+   * survives restarts, is committed as soon as that is possible, and takes effect once. Needs the
+   * option `mutators`, except in a room of a host.
+   * @example
+   * ```ts
+   * import { openDatabase, type Transaction } from 'harmonydb'
+   *
+   * const buy = (tx: Transaction, item: string) => tx.add(['sold', item], 1)
+   * const db = await openDatabase({ name: 'shop', mutators: { buy } })
+   * await db.mutate.buy('lamp').committed
+   * console.log(await db.get(['sold', 'lamp'])) // 1
+   * ```
    */
   readonly mutate: Mutate<M>
   /**
-   * Writes documents now or, without a quorum, as soon as there is one: built-in mutators for each
-   * collection. Needs `OpenOptions.offline` or `mutators`, except in a room of a host.
+   * Writes documents optimistically, also while you are offline. Live queries show the change
+   * immediately. It is stored on this device as a draft (a pending write), and committed
+   * automatically as soon as that is possible.
+   *
+   * It has a {@link DraftCollection} for each collection. Needs the option `offline` or `mutators`,
+   * except in a room of a host.
+   * @example
+   * ```ts
+   * const draft = db.draft.tasks.update('milk', { done: true })
+   * await draft.committed // only if you need to know that it is final
+   * ```
    */
   readonly draft: DraftCollections<C>
   /**
-   * Runs a function of the rules (`Rules.calls`) on the host, and resolves with its result. It runs
-   * now or never: without a connection it fails with `TIMEOUT`. Only for guests of a host.
+   * Calls a server function, one of the `calls` in your rules, and resolves with its result. It
+   * runs now or never: without a connection it fails with `TIMEOUT`. Only for guests of a host.
    */
   readonly call: Calls
-  /** The drafts of this device: undecided and refused ones, in order. */
+  /**
+   * Lists the pending and the refused writes of this device, in order, as a live query.
+   * @example
+   * ```ts
+   * const unsubscribe = db.drafts.subscribe((drafts = []) => {
+   *   const refused = drafts.filter(draft => draft.state === 'refused')
+   *   for (const draft of refused) console.warn(draft.reason)
+   * })
+   * ```
+   */
   readonly drafts: Live<readonly Draft[]>
   /**
-   * The draft that a document in a live result comes from, if it is not committed yet: for example
-   * to draw it dashed.
+   * Returns the pending write behind a document of a live query, or `undefined` if the document is
+   * committed. Use it to mark rows that are not synced yet.
    */
   draftOf(document: unknown): Draft | undefined
+  /**
+   * Returns the sizes and counters of this device's copy, summed over all spaces. For the state of
+   * the connection, use `db.cluster.status()`.
+   */
   status(): Status
   /**
-   * Returns the disk space of deleted data to the operating system. Without it, the database reuses
-   * that space itself. Reads and writes continue meanwhile. The result counts the data file, not
-   * the log.
+   * Shrinks the data file now, and returns the disk space of deleted data to the operating system.
+   * Without it, the database reuses that space itself. Reads and writes continue meanwhile. The
+   * result counts the data file, not the log.
    */
   compact(): Promise<{ bytesBefore: number; bytesAfter: number }>
+  /**
+   * Closes the database. Calls that are under way fail with `CLOSED`. It lets other members take
+   * over, and writes a checkpoint for a quick next start. If your program ends without it, no
+   * acknowledged write is lost. `await using` calls it for you.
+   */
   close(): Promise<void>
 }
 
@@ -383,8 +522,12 @@ type Known<C> = [C][C extends unknown ? 0 : never]
 
 /** The code that timers run, by the names that `Transaction.schedule` takes. */
 export interface TimerCode<C = NoNames> {
-  /** A timer whose name this code lacks waits for a peer that has it. */
+  /**
+   * Background jobs by name: transactions that `tx.schedule` runs later. A timer whose name this
+   * code lacks waits for a peer that has it.
+   */
   jobs?: Readonly<Record<string, Job<never, Known<C>>>> | undefined
+  /** Background work with side effects, such as sending mail, by name. Each runs at least once. */
   actions?: Readonly<Record<string, Action<never, Known<C>>>> | undefined
 }
 
@@ -397,17 +540,20 @@ export interface EncryptionKey {
   readonly usages: readonly string[]
 }
 
+/** The options of `openDatabase`. Only `name` is required. */
 export interface OpenOptions<
   C extends CollectionDefinitions = CollectionDefinitions,
   M = Readonly<Record<string, never>>,
 > extends TimerCode<C> {
+  /** The name of the database, 1 to 512 characters. It is never taken as a path. */
   name: string
   /** Documents with a schema and indexes, by name: `db.collections.NAME`. */
   collections?: (C & Referring<C>) | undefined
   /**
-   * Browsers: `auto` uses the origin private file system where it works, otherwise IndexedDB.
-   * Existing data moves to the storage you choose. Node.js: `auto` uses the directory
-   * `<name>.harmony`; `{ dir }` names another. `memory`: nothing is stored.
+   * Where the data is stored. Default: `auto`. Browsers: `auto` uses the origin private file system
+   * where it works, otherwise IndexedDB. Existing data moves to the storage you choose. Node.js:
+   * `auto` uses the directory `<name>.harmony`; `{ dir }` names another. `memory`: nothing is
+   * stored.
    */
   storage?: 'auto' | 'opfs' | 'indexeddb' | 'memory' | { dir: string } | undefined
   /**
@@ -428,7 +574,10 @@ export interface OpenOptions<
    * Browsers: 32 to 256 MiB.
    */
   cacheBytes?: number | undefined
-  /** Has no effect: every write is synced before it is acknowledged. */
+  /**
+   * Has no effect: every write is synced before it is acknowledged. `status` repeats the value.
+   * Default: `strict`.
+   */
   durability?: 'strict' | 'relaxed' | undefined
   /**
    * Browsers: keeps the peers of closed or crashed tabs of this browser profile running in this tab
@@ -477,7 +626,11 @@ export interface OpenOptions<
    * only with the same key again. Other members of a room do not need it.
    */
   encryptionKey?: EncryptionKey | undefined
-  /** Joins a room, also by its link, or reads from one as a guest. */
+  /**
+   * Connects to a room (a shared database) right after opening. Pass a link from `cluster.share`,
+   * the options of `cluster.join`, `{ host, room, token }` for a room on your server, or
+   * `{ guest, token }` to read from a peer as a guest.
+   */
   cluster?: string | LinkJoinOptions | JoinOptions | GuestOptions | HostedOptions | undefined
   /**
    * Functions for `Database.mutate`, by name. A name keeps its meaning as long as any device may
@@ -486,9 +639,9 @@ export interface OpenOptions<
    */
   mutators?: Mutators<M, C> | undefined
   /**
-   * The app goes on without a quorum: `Database.draft` takes its writes, and reads that name no
-   * `consistency` use the data of this device meanwhile. A new peer waits for its room, as with
-   * `mutators`.
+   * Keeps your app working while it cannot reach a majority of the voters. `db.draft` takes its
+   * writes, and reads that name no `consistency` use the data of this device meanwhile. A new peer
+   * waits for its room, as with `mutators`. Default: false.
    */
   offline?: boolean | undefined
   /** Called for each event, the first ones before `open` resolves. */

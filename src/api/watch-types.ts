@@ -2,12 +2,14 @@
 import type { AbortSignalLike } from './call-types.ts'
 import type { KeyPart } from './reader-types.ts'
 
-/**
- * `since`: a version from an earlier batch or read, of any handle. The watch starts with the first
- * commit after it.
- */
+/** The options of `db.watch`. */
 export interface WatchOptions {
+  /**
+   * A version from an earlier batch or read, of any handle. The watch starts with the first commit
+   * after it.
+   */
   since?: string | undefined
+  /** An `AbortSignal` that ends the watch. */
   signal?: AbortSignalLike | undefined
 }
 

@@ -67,7 +67,9 @@ export interface ErrorDetails {
 export class HarmonyError extends Error {
   override readonly name = 'HarmonyError'
   readonly code: ErrorCode
+  /** Whether the same call can succeed if you retry it unchanged. */
   readonly retryable: boolean
+  /** Whether the write may have been committed despite the error. */
   readonly maybeCommitted: boolean
   /** For documents of collections: which fields are wrong, taken or missing. Otherwise empty. */
   readonly issues: readonly Issue[]
@@ -88,7 +90,7 @@ export class HarmonyError extends Error {
     if (isHarmonyError(details.cause, code)) withDetails(this, detailsOf(details.cause))
   }
 
-  /** For logs: without this, `JSON.stringify` leaves out the message. */
+  /** Returns the error as plain data, so that `JSON.stringify` includes the message. */
   toJSON(): object {
     const { name, code, message, retryable, maybeCommitted, issues, reason } = this
     return { name, code, message, retryable, maybeCommitted, issues, ...(reason && { reason }) }
@@ -114,7 +116,20 @@ export function withoutStack<E extends Error>(make: () => E): E {
   }
 }
 
-/** True for a HarmonyError of any copy of the package, with this `code` if one is given. */
+/**
+ * Tells whether an error comes from HarmonyDB, and has this `code` if you name one. Unlike
+ * `instanceof`, it works across workers and copies of the package.
+ * @example
+ * ```ts
+ * import { isHarmonyError } from 'harmonydb'
+ *
+ * try {
+ *   await db.collections.tasks.insert({ id: 'milk', title: 'Buy milk' })
+ * } catch (error) {
+ *   console.log(isHarmonyError(error, 'EXISTS')) // true
+ * }
+ * ```
+ */
 export function isHarmonyError(error: unknown, code?: ErrorCode): error is HarmonyError {
   if (typeof error !== 'object' || error === null) return false
   if ((error as Record<string, unknown>)[brand] !== true) return false

@@ -2,7 +2,20 @@
 import type { DefineCollection } from '../api/collection-types.ts'
 
 /**
- * Declares a collection for `open({ collections })`. Returns its argument: only the compiler learns
- * something here, the types of documents, ids and queries. `open` checks the values.
+ * Defines a collection: a table of documents with a schema and indexes. Pass the result to
+ * `openDatabase`, which checks it. TypeScript infers the types of your documents and queries from
+ * it. {@link CollectionOptions} lists the options.
+ * @example
+ * ```ts
+ * import { collection, openDatabase } from 'harmonydb'
+ * import { z } from 'zod'
+ *
+ * const notes = collection({
+ *   schema: z.object({ id: z.string(), text: z.string(), created: z.date() }),
+ *   key: 'id',
+ *   indexes: { byDate: ['created'] },
+ * })
+ * const db = await openDatabase({ name: 'notes', collections: { notes } })
+ * ```
  */
 export const collection = (definition => definition) as DefineCollection

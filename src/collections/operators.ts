@@ -13,9 +13,15 @@ const operator = (kind: OperatorKind, operand: unknown): never =>
 
 /**
  * Adds to a number in `update`. A missing field counts as 0, and a bigint takes a bigint.
- * @example db.draft.posts.update(id, { likes: increment(1) })
+ * @example
+ * ```ts
+ * import { increment } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { likes: increment(1) })
+ * ```
  */
 export function increment(amount: number): Increment<number>
+/** Adds to a bigint in `update`. A missing field counts as 0. */
 export function increment(amount: bigint): Increment<bigint>
 export function increment(amount: number | bigint): unknown {
   return operator('increment', amount)
@@ -24,7 +30,12 @@ export function increment(amount: number | bigint): unknown {
 /**
  * Appends the elements that an array lacks, in `update`. Elements are compared by content. A
  * missing field counts as `[]`.
- * @example db.draft.posts.update(id, { tags: arrayUnion('home', 'garden') })
+ * @example
+ * ```ts
+ * import { arrayUnion } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { tags: arrayUnion('home', 'urgent') })
+ * ```
  */
 export const arrayUnion = <Expected = never, E extends unknown[] = never>(
   ...elements: Elements<NoInfer<Expected>, E>
@@ -32,7 +43,12 @@ export const arrayUnion = <Expected = never, E extends unknown[] = never>(
 
 /**
  * Removes all elements that equal one of these, in `update`. A missing field counts as `[]`.
- * @example db.draft.posts.update(id, { watchers: arrayRemove('bob') })
+ * @example
+ * ```ts
+ * import { arrayRemove } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { tags: arrayRemove('urgent') })
+ * ```
  */
 export const arrayRemove = <Expected = never, E extends unknown[] = never>(
   ...elements: Elements<NoInfer<Expected>, E>
@@ -41,7 +57,12 @@ export const arrayRemove = <Expected = never, E extends unknown[] = never>(
 /**
  * Changes some fields of a nested object in `update`, and keeps the others. They may have operators
  * again. A missing field counts as `{}`.
- * @example db.draft.posts.update(id, { place: patch({ city: 'Rome', visits: increment(1) }) })
+ * @example
+ * ```ts
+ * import { patch } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { place: patch({ city: 'Rome' }) })
+ * ```
  */
 export const patch = <Expected = never, F extends object = never>(
   fields: Operand<NoInfer<Expected>, F>,

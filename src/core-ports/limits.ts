@@ -1,17 +1,20 @@
 /** Limits that applications can import. A page that only reads them loads nothing else. */
 
-/** For an encoded key. */
+/** The maximum size of an encoded key, in bytes. */
 export const keyBytesMax = 2048
 /** For the encoded name of a space. */
 export const spaceNameBytesMax = 1000
-/** For an encoded value. */
+/** The maximum size of an encoded value, in bytes. */
 export const valueBytesMax = 16 * 1024 * 1024
-/** For the keys of one `getMany`. */
+/** The maximum number of keys in one `getMany`. */
 export const getManyKeysMax = 10_000
 /**
- * For the operations of a batch or transaction, and for the keys and ranges that a transaction
- * reads.
+ * The maximum number of operations in a batch or transaction, and of the keys and ranges that a
+ * transaction reads.
  */
 export const batchOpsMax = 10_000
-/** For the encoded keys and values of a batch or transaction. The largest single write fits. */
+/**
+ * The maximum size of the encoded keys and values of a batch or transaction. The largest single
+ * write fits.
+ */
 export const batchBytesMax = 20 * 1024 * 1024

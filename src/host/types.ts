@@ -138,6 +138,7 @@ export interface VerifyProgress {
 export interface VerifyBackupOptions {
   /** Names of rooms. Default: all. The registry is always verified. */
   readonly rooms?: readonly string[] | undefined
+  /** Reports how many rooms and rows have been compared. */
   readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
 }
 
@@ -152,25 +153,36 @@ export interface VerifiedBackup {
   }[]
 }
 
+/** The rooms (shared databases) of a host: `host.rooms`. */
 export interface Rooms {
   /**
    * Creates a room and runs `setUp`.
    * @throws EXISTS, QUOTA (`roomsMax`), VALIDATION, and what `setUp` throws.
    */
   create(name: string, options?: CreateRoomOptions): Promise<RoomInfo>
-  /** Wakes no room. Undefined: there is none of this name. */
+  /**
+   * Returns the limits, labels and state of a room without opening it. You get `undefined` if there
+   * is none of this name.
+   */
   get(name: string): Promise<RoomInfo | undefined>
-  /** In the order of their names. Wakes no room. */
+  /**
+   * Lists the rooms, sorted by name, without opening them. `await` gives you an array, and
+   * `for await` reads page by page.
+   */
   list(options?: ListRoomsOptions): RoomList
-  /** Takes effect at once, also in a room that is awake. @throws ABSENT, VALIDATION */
+  /**
+   * Changes the limits or labels of a room, or pauses its timers. It takes effect immediately, also
+   * in a room that is open.
+   * @throws ABSENT, VALIDATION
+   */
   update(name: string, changes: RoomChanges): Promise<RoomInfo>
   /**
-   * Ends the room's connections and removes its files. Resolves with whether it existed.
+   * Deletes a room: ends its connections and removes its files. Resolves with whether it existed.
    * @throws TIMEOUT, UNAUTHORIZED or LOCKED if its newest commits do not reach the backup.
    */
   delete(name: string): Promise<boolean>
   /**
-   * Makes a new room from the backup of this one, also if it was deleted. Its timers are paused.
+   * Restores a room from its backup as a new room, also if it was deleted. Its timers are paused.
    * @throws ABSENT (no backup of that moment), EXISTS, CORRUPT (a gap: the message has the last
    *   moment that can be restored), UNAUTHORIZED, TIMEOUT (the bucket), VALIDATION.
    */

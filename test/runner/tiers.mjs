@@ -34,7 +34,7 @@ export const split = {
       'collections/many database/contended-keys life/exploration storage/page-store-damage storage/shared-writer',
   },
   conformance: { extended: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
-  package: { extended: 'bundlers examples git-url image linked rule-types' },
+  package: { extended: 'bundlers doc-comments examples git-url image linked rule-types' },
   browser: { basic: 'built-worker conformance hosted live offline' },
   demo: { basic: 'demo-bank' },
   chromium: { basic: 'blobs members tabs' },

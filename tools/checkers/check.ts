@@ -17,14 +17,15 @@ export interface CheckOptions {
    * undecided. Default: 2,000,000.
    */
   readonly statesMax?: number
+  /** Reports how much of the history has been checked. */
   readonly progress?: (done: number, total: number) => void
 }
 
 const statesMaxDefault = 2_000_000
 
 /**
- * Checks a history in JSON lines (events.ts has the format). Never throws: an invalid line is a
- * problem that names its number.
+ * Checks whether recorded calls fit a consistency model. Pass them as JSON lines, whose fields
+ * `harmonydb check --help` lists. Never throws: an invalid line is a problem that names its number.
  */
 export function checkHistory(text: string, options: CheckOptions = {}): Decoded<Report> {
   const history = new History()

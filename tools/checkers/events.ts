@@ -15,6 +15,7 @@
  * pending calls are in the file, and no synchronized clocks are needed.
  */
 
+/** A result, or the problem that makes the input invalid. */
 export type Decoded<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: string }
 
 /** Without the fields that the format itself defines. */

@@ -28,11 +28,11 @@ export interface Operation<I, O> {
 export interface Model<S, I, O> {
   readonly initial: S
   /**
-   * The state after the operation. Undefined if an object in `state` cannot return `output`. An
-   * undefined `output` matches any answer.
+   * Returns the state after an operation. Undefined if an object in `state` cannot return `output`.
+   * An undefined `output` matches any answer.
    */
   step(state: S, input: I, output: O | undefined): { readonly state: S } | undefined
-  /** Must differ for different states. */
+  /** Returns a text that identifies a state. It must differ for different states. */
   fingerprint(state: S): string
 }
 
@@ -70,6 +70,7 @@ const possibleMax = 16
 const stepsPerState = 64
 
 /**
+ * Checks whether concurrent operations behave as if they ran one at a time, in real-time order.
  * Exponential in the worst case, but fast for histories that are linearizable, or that go wrong
  * early. If keys are independent, split the history by key first.
  */
@@ -313,6 +314,7 @@ export type RegisterOutput =
   | { readonly type: 'value'; readonly value: string | undefined }
   | { readonly type: 'done'; readonly applied: boolean }
 
+/** The model of a single value, for `checkLinearizable`. */
 export const registerModel: Model<string | undefined, RegisterInput, RegisterOutput> = {
   initial: undefined,
   step(state, input, output) {

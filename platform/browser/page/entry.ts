@@ -30,7 +30,8 @@ export { defineRules, testRules } from './rules.ts'
 export { generateSecret } from './secret.ts'
 
 /**
- * Exported as a type only. Use `isHarmonyError` to recognise errors: `instanceof` fails across
- * workers and copies of the package.
+ * The type of the errors that HarmonyDB throws. Recognise them with `isHarmonyError`, because
+ * `instanceof` fails across workers and copies of the package.
+ * @interface
  */
 export type HarmonyError = ThrownError

@@ -22,37 +22,56 @@ import { EarlyWorker } from './launch.ts'
 import { Opening } from './opening.ts'
 
 /**
- * Opens the database with this name, or creates it. All tabs of this origin share it.
- * @throws HarmonyError VALIDATION, UNAUTHORIZED, LOCKED, CORRUPT, QUOTA, STORAGE_LOST,
- *   VERSION_MISMATCH, TIMEOUT (a script could not be loaded, or the browser does not answer).
+ * Opens a database, and creates it if it does not exist. In a browser, all tabs of your origin
+ * share it. In Node, it is stored in the directory `./<name>.harmony` by default. Pass a name, or
+ * {@link OpenOptions}.
+ * @throws HarmonyError VALIDATION, LOCKED (in Node, another process has it open), UNAUTHORIZED
+ *   (such as a wrong `encryptionKey`), CORRUPT, QUOTA, STORAGE_LOST, VERSION_MISMATCH, TIMEOUT (a
+ *   script could not be loaded, or the browser does not answer).
+ * @example
+ * ```ts
+ * import { openDatabase } from 'harmonydb'
+ *
+ * const db = await openDatabase('notes')
+ * await db.put('greeting', 'Hello')
+ * console.log(await db.get('greeting')) // Hello
+ * ```
  */
 export function openDatabase<const C extends CollectionDefinitions = NoNames, M = NoNames>(
   nameOrOptions: string | OpenOptions<C, M>,
 ): Promise<Database<C, M>>
-/** Opens a room with the calls and collections of its rules: `openDatabase<typeof rules>(…)`. */
+/** Opens a room on your server, with the types of its rules: `openDatabase<typeof rules>(…)`. */
 export function openDatabase<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
 export function openDatabase(given: unknown, _?: unknown): Promise<unknown> {
   return openWith(given as OpenOptions, 'shared')
 }
 
 /**
- * As `openDatabase`, with `tabs: 'separate'` as the default: each tab gets a durable copy of its
- * own, which is not shared until it joins a room.
+ * Opens a database of which each tab has its own stored copy. The copy is not shared until it joins
+ * a room. Most apps want `openDatabase`, which differs only in the default of `tabs`. In Node, the
+ * two are the same.
  */
 export function open<const C extends CollectionDefinitions = NoNames, M = NoNames>(
   nameOrOptions: string | OpenOptions<C, M>,
 ): Promise<Database<C, M>>
-/** Opens a room with the calls and collections of its rules: `open<typeof rules>(…)`. */
+/** Opens a room on your server, with the types of its rules: `open<typeof rules>(…)`. */
 export function open<R extends TypeOfRules = never>(...given: OpenedWith<R>): Promise<DatabaseOf<R>>
 export function open(given: unknown, _?: unknown): Promise<unknown> {
   return openWith(given as OpenOptions, 'separate')
 }
 
 /**
- * Ends the database in all tabs, leaves its room if a tab is in one, and removes all that it
- * stores.
- * @throws HarmonyError VALIDATION, STORAGE_LOST, TIMEOUT, LOCKED (a frozen tab, or one with an
- *   older version of HarmonyDB, has it open).
+ * Deletes this device's copy of a database, for example when the user logs out. It closes the
+ * database in all tabs, leaves its room if a tab is in one, and removes pending writes, too. Other
+ * devices keep their data.
+ * @throws HarmonyError VALIDATION, STORAGE_LOST, TIMEOUT, LOCKED (a frozen tab, one with an older
+ *   version of HarmonyDB, or in Node another process has it open).
+ * @example
+ * ```ts
+ * import { deleteDatabase } from 'harmonydb'
+ *
+ * await deleteDatabase('notes')
+ * ```
  */
 export function deleteDatabase(nameOrOptions: string | DeleteOptions): Promise<void>
 export async function deleteDatabase(...given: [string | DeleteOptions]): Promise<void> {
@@ -61,7 +80,8 @@ export async function deleteDatabase(...given: [string | DeleteOptions]): Promis
 }
 
 /**
- * The databases of this origin, sorted by name.
+ * Lists the stored databases with their sizes, sorted by name. In a browser they are those of this
+ * origin, and in Node those in the working directory.
  * @throws HarmonyError VALIDATION, STORAGE_LOST, TIMEOUT.
  */
 export function listDatabases(options?: ListOptions): Promise<DatabaseInfo[]> {

@@ -24,7 +24,11 @@ function collectionOf({ collections = {}, write = {} }: Rules, key: unknown): st
   return typeof name === 'string' && Object.hasOwn(collections, name) && !hasKeys ? name : undefined
 }
 
-/** @throws What a rule throws, and VALIDATION where a verdict would have the wrong reason. */
+/**
+ * Tells whether your rules would allow a write of keys, on a database in memory. It works only in
+ * Node: a page gets `VALIDATION`. For documents and calls, use `testHost`.
+ * @throws What a rule throws, and VALIDATION where a verdict would have the wrong reason.
+ */
 export async function testRules(rules: Rules, { who, state = [], write }: RulesTest): Promise<RulesResult> {
   const [ops, entries] = [[write].flat() as (Op | AddOp)[], [...state]]
   if (typeof who !== 'string' && typeof who?.id !== 'string')

@@ -45,18 +45,24 @@ import { hostDiskIn } from './host-disk.ts'
 import { openFilesWarning } from './open-files.ts'
 import { openOperator, operatorOptionsOf } from './operator.ts'
 
+/** The options of `createHost`. */
 export interface HostOptions<C extends CollectionDefinitions = CollectionDefinitions> {
-  /** Of this host alone. It is created if it is missing. */
+  /**
+   * The directory for the data, which is created if it is missing. A second host there gets
+   * `LOCKED`.
+   */
   readonly dir: string
   /**
-   * From `generateSecret()`, and the same at each start. It seals the secrets of the rooms. Of
-   * several, the first seals and all open. Undefined is refused, so `process.env` fits.
+   * The secret key of the host, from `generateSecret()` or `harmonydb host-key`. Use the same one
+   * at each start: a wrong one gets `UNAUTHORIZED`. It seals the secrets of the rooms. Of several,
+   * the first seals and all open. Undefined is refused, so `process.env` fits.
    */
   readonly key: string | readonly string[] | undefined
   /** From `defineRules`, for all rooms. Default: visitors may do nothing. */
   readonly rules?: (Rules & { readonly collections?: C }) | undefined
+  /** The limits of the whole host. */
   readonly limits?: Partial<HostLimits> | undefined
-  /** For the rooms that have none of their own. */
+  /** The limits of each room that has none of its own. */
   readonly roomLimits?: Partial<RoomLimits> | undefined
   /** A room sleeps after this time without a connection, call or due timer. Default: 30,000. */
   readonly sleepAfterMs?: number | undefined
@@ -85,43 +91,51 @@ export interface HostOptions<C extends CollectionDefinitions = CollectionDefinit
   readonly onError?: ((error: unknown, room: string | undefined) => void) | undefined
 }
 
-/** @typeParam C The collections of its rules. */
+/**
+ * A running server of many rooms (shared databases), from `createHost`.
+ * @typeParam C The collections of its rules.
+ */
 export interface Host<C = NoNames> extends Mountable, AsyncDisposable {
+  /** Creates, lists, changes, deletes and restores rooms. */
   readonly rooms: Rooms
   /**
-   * Resolves once the host has the registry. In a cell that needs the other hosts, and they need
-   * this one's port, so `createHost` does not wait for it. Calls do, for 30 seconds.
+   * Resolves once the host has its list of rooms. In a cell that needs the other hosts, and they
+   * need this one's port, so `createHost` does not wait for it. Calls do, for 30 seconds.
    */
   readonly started: Promise<void>
   /**
-   * Wakes the room, and keeps it awake until `run` has ended. Do not keep `db` beyond that.
+   * Runs your server code on the database of a room, without permission checks. The room stays open
+   * until `run` has ended. Do not keep `db` beyond that.
    * @throws ABSENT, CORRUPT (its directory is missing or damaged), TIMEOUT (`awakeMax`), CLOSED.
    */
   use<T>(room: string, run: (db: Database<C>) => T | Promise<T>): Promise<T>
   /**
-   * The same under the rules, as this user's own connection would be. The caller vouches for the
-   * user: no token is checked. `db` is closed when `run` has ended.
+   * Runs your server code on the database of a room, with the permissions of a user. The caller
+   * vouches for the user: no token is checked. `db` is closed when `run` has ended.
    * @throws Also FORBIDDEN (`access`), UNAUTHORIZED (blocked), VALIDATION (no user).
    */
   use<T>(room: string, run: (db: Database<C>) => T | Promise<T>, options: { readonly as: User }): Promise<T>
   /**
-   * Makes this cell the owner of its backup, and fences any other. Its present state becomes the
-   * latest moment: all rooms are saved again, until `stats().backup.unsentRooms` is 0.
+   * Makes this host, or its cell, the owner of its backup, and stops any other from writing there.
+   * Its present state becomes the latest moment: all rooms are saved again, until
+   * `stats().backup.unsentRooms` is 0.
    * @throws VALIDATION (no backup), and the errors of the bucket.
    */
   takeOverBackup(): Promise<void>
+  /** Returns the numbers of rooms, connections and refusals, and whether the host is ready. */
   stats(): HostStats
   /**
    * Rehearses a restore without writing to the bucket, and compares it with the running rooms.
    * @throws ABSENT (a named room), TIMEOUT (the bucket), VALIDATION, CLOSED.
    */
   verifyBackup(options?: VerifyBackupOptions): Promise<VerifiedBackup>
-  /** The text of `/metrics`, for Prometheus. */
+  /** Returns the text of `/metrics`, for Prometheus. */
   metrics(): string
-  /** Undefined without `metrics.port`. */
+  /** The address of the metrics on their own port. Undefined without `metrics.port`. */
   readonly metricsUrl: string | undefined
   /**
-   * Gives calls five seconds to end, and closes all rooms. Until then the process keeps running.
+   * Shuts the host down: gives calls five seconds to end, and closes all rooms. Until then the
+   * process keeps running.
    */
   close(): Promise<void>
 }
@@ -148,9 +162,21 @@ const cores = new WeakMap<object, HostCore>()
 export const coreOfHost = (host: Pick<Host, 'rooms'>): HostCore => cores.get(host)!
 
 /**
- * Starts a host of many rooms. It opens a room only when it is used, or has work to do.
+ * Starts a host: a server for many rooms (shared databases) inside your Node process. It opens a
+ * room only when it is used, or has work to do.
  * @throws HarmonyError VALIDATION, LOCKED (another host has the directory), UNAUTHORIZED (wrong
  *   key), CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST.
+ * @example
+ * ```tsx
+ * import { createServer } from 'node:http'
+ * import { createHost } from 'harmonydb/host'
+ *
+ * const host = await createHost({ dir: 'data', key: process.env.HARMONYDB_HOST_KEY })
+ * host.attach(createServer().listen(3000), { path: '/db' })
+ *
+ * await host.rooms.create('team')
+ * await host.use('team', db => db.put('motto', 'Ship it'))
+ * ```
  */
 export function createHost<C extends CollectionDefinitions = NoNames>(
   options: HostOptions<C>,

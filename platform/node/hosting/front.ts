@@ -11,6 +11,7 @@ import type { AddressOf } from '../proxies.ts'
 import { type Route, Routes, type Server } from '../routes.ts'
 import { cellPath, upgradeOfCell } from './cell-sockets.ts'
 
+/** Where on your server the host answers. */
 export interface MountOptions {
   /** Below it the host answers, such as `/db`. */
   readonly path?: string | undefined
@@ -24,13 +25,14 @@ export interface RequestOptions extends MountOptions {
 /** The ways to put a host on a port. These functions need no `this`. */
 export interface Mountable {
   /**
-   * Answers the requests and WebSockets below `path` (default: the root), before any listener of
-   * the server sees them. All others go to the server as before. Returns what undoes it, as `close`
-   * does, too.
+   * Mounts the host on your HTTP server. Answers the requests and WebSockets below `path` (default:
+   * the root), before any listener of the server sees them. All others go to the server as before.
+   * Returns what undoes it, as `close` does, too.
    */
   attach(server: Server, options?: MountOptions): () => void
   /**
-   * For a server that routes by itself. Without `path`, the routes count behind any path.
+   * Handles one HTTP request, for a server that does its own routing. Without `path`, the routes
+   * count behind any path.
    * @param options Or the `next` of Express or Connect, which gets the requests of others.
    * @returns False if the request is not for the host. It is untouched then.
    */
@@ -39,7 +41,10 @@ export interface Mountable {
     response: http.ServerResponse,
     options?: RequestOptions | (() => void),
   ): boolean
-  /** As `request`, for the event `upgrade` of a server. */
+  /**
+   * Handles one WebSocket connection, from the event `upgrade` of your server. Returns false if it
+   * is not for the host.
+   */
   upgrade(request: http.IncomingMessage, socket: Duplex, head: Buffer, options?: MountOptions): boolean
 }
 

@@ -195,7 +195,9 @@ export interface SignalingServer {
   readonly port: number
   /** The address for clients: ws://host:port. */
   readonly url: string
+  /** Returns the numbers of connections, rooms and relayed messages. */
   stats(): SignalingStats
+  /** Stops the server, and closes its connections. */
   close(): Promise<void>
 }
 

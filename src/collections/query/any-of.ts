@@ -4,8 +4,14 @@ import type { AnyOf } from '../../api/query-types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 
 /**
- * Matches each of these values: `eq: [anyOf(['todo', 'doing'])]`. Returns plain data.
+ * Matches any of these values in a query, like `IN` in SQL. Returns plain data.
  * @throws VALIDATION
+ * @example
+ * ```ts
+ * import { anyOf } from 'harmonydb'
+ *
+ * await db.collections.tasks.find({ where: { tags: anyOf(['home', 'garden']) } })
+ * ```
  */
 export function anyOf<const V>(values: readonly V[] | ReadonlySet<V>): AnyOf<V> {
   if (Array.isArray(values) || values instanceof Set) return { anyOf: [...values] }

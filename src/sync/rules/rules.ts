@@ -53,10 +53,11 @@ type RuleCollection = CollectionReader<Readonly<Record<string, unknown>>, KeyPar
 
 /** Reads the state before the write. */
 export interface RuleRead extends RuleState {
-  /** The value after the write. */
+  /** Reads the value that a key would have after the write. */
   after<V = unknown>(key: Key): Promise<V | undefined>
 }
 
+/** Decides who may write the documents of a collection, or the keys with a prefix. */
 export interface WriteRule {
   /** Of all rules whose prefix a key has, the one with the longest prefix decides. */
   readonly prefix?: Key
@@ -108,6 +109,7 @@ export interface Login {
   readonly jwks: string | { readonly keys: readonly object[] }
 }
 
+/** The permissions and server functions of an app: the argument of `defineRules`. */
 export interface Rules {
   /** A positive whole number. Increase it with each change of the rules. */
   readonly version: number
@@ -148,9 +150,9 @@ export interface Rules {
   /** By name, which begins the ids of their users. */
   readonly logins?: Readonly<Record<string, Login>>
   /**
-   * For tokens of other kinds, in the place of `logins`. Their users are called `token:` and `sub`.
-   * It throws to refuse a token. After a network error, or one with `retryable: true`, the guest
-   * tries again.
+   * Verifies login tokens with your own code, in the place of `logins`. Their users are called
+   * `token:` and `sub`. It throws to refuse a token. After a network error, or one with
+   * `retryable: true`, the guest tries again.
    */
   readonly authenticate?: (token: string) => Promise<{
     readonly sub: string
@@ -158,12 +160,12 @@ export interface Rules {
     readonly expiresMs: number
   }>
   /**
-   * Hosts of many rooms: returns `true` if this user may create a room of this name, or the reason
+   * Decides whether a user may create a room of this name on a host. Return `true`, or the reason
    * against it. Without it, no visitor creates a room.
    */
   readonly create?: (who: Who, room: string) => unknown
   /**
-   * Hosts of many rooms: the first transaction of a new room, before anybody enters. `who` is its
+   * Fills a new room of a host in its first transaction, before any user enters. `who` is its
    * creator. If it throws, there is no room.
    */
   readonly setUp?: (tx: Transaction, who: Who) => unknown

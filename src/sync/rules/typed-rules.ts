@@ -290,7 +290,21 @@ export type DefineRules = <
 ) => DefinedRules<C, F>
 
 /**
- * Checks the rules of a host, and types them.
+ * Defines the permissions and server functions of your app, with types. {@link Rules} lists what
+ * you can pass. In Node they are checked immediately; in a page, the host that loads them checks
+ * them.
  * @throws VALIDATION
+ * @example
+ * ```ts
+ * import { defineRules } from 'harmonydb'
+ *
+ * export default defineRules({
+ *   version: 1,
+ *   read: who => [['note', who.id]],
+ *   write: {
+ *     ownNotes: { prefix: ['note'], allow: (who, { key }) => key[1] === who.id },
+ *   },
+ * })
+ * ```
  */
 export const defineRules: DefineRules = rules => checkedRules(rules as unknown as Rules) as never

@@ -39,7 +39,10 @@ export interface TestHostOptions {
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
-/** @typeParam R `typeof rules`. */
+/**
+ * A host in memory, from `testHost`.
+ * @typeParam R `typeof rules`.
+ */
 export interface TestHost<R extends Rules = Rules> extends AsyncDisposable {
   /** The room without rules. */
   readonly db: Database<CollectionsOf<R>>
@@ -62,8 +65,18 @@ export interface TestHost<R extends Rules = Rules> extends AsyncDisposable {
 }
 
 /**
- * Starts a host in memory, with one room.
+ * Starts a host in memory with one room, so that you can test your rules.
  * @throws VALIDATION, FORBIDDEN (the rule `create`), and the failure of `setUp`.
+ * @example
+ * ```ts
+ * import { defineRules } from 'harmonydb'
+ * import { testHost } from 'harmonydb/host'
+ *
+ * const test = await testHost(defineRules({ version: 1 }))
+ * const bob = await test.as('app:bob')
+ * console.log(await bob.put('motto', 'Mine').catch(error => error.code)) // FORBIDDEN
+ * await test.close()
+ * ```
  */
 export function testHost<R extends Rules>(rules: R, options?: TestHostOptions): Promise<TestHost<R>>
 export async function testHost(rules: Rules, options?: TestHostOptions): Promise<unknown> {
