@@ -2,7 +2,7 @@
  * Collects the pages of the site: all that links lead to from the README. A linked source file or
  * folder becomes a page, too, so the site needs no address of the repository.
  */
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -21,20 +21,31 @@ export function pageOf(path) {
   return `source/${path.replace(/[^\w/-]/g, '_')}.md`
 }
 
-export function writePages(folder) {
-  rmSync(folder, { recursive: true, force: true })
+/** Replaces the file of each relative link in a Markdown text. */
+export const mapLinks = (text, change) =>
+  text.replace(codeOrLink, (whole, link, heading = '', at) =>
+    link === undefined ? whole : `](${change(link, text.slice(text.lastIndexOf('[', at) + 1, at))}${heading})`,
+  )
+
+/**
+ * @param imports From `writeApi`. In the manual for users, a link from a public name to its source
+ *   leads to its page in the API reference.
+ */
+export function writePages(folder, imports) {
+  const exported = imports.flatMap(entry => entry.children)
   const paths = new Set(['README.md'])
   for (const path of paths) {
     const file = join(folder, pageOf(path))
     mkdirSync(dirname(file), { recursive: true })
-    const follow = (whole, link, heading = '') => {
-      if (link === undefined) return whole
+    const follow = (link, label) => {
       const target = targetOf(path, link)
-      paths.add(target)
-      return `](./${posix.relative(posix.dirname(path), pageOf(target))}${heading})`
+      const mayBeApi = /^docs\/(reference|guides|tutorials)\//.test(path) && target.endsWith('.ts')
+      const generated = mayBeApi ? exported.find(({ name }) => label === `\`${name}\``)?.link : undefined
+      if (generated === undefined) paths.add(target)
+      return `./${posix.relative(posix.dirname(path), generated ?? pageOf(target))}`
     }
     if (isImage(path)) cpSync(join(repository, path), file)
-    else writeFileSync(file, path.endsWith('.md') ? read(path).replace(codeOrLink, follow) : sourcePage(path))
+    else writeFileSync(file, path.endsWith('.md') ? mapLinks(read(path), follow) : sourcePage(path))
   }
 }
 

@@ -1,28 +1,18 @@
 import { readFileSync } from 'node:fs'
-import { join, posix } from 'node:path'
+import { join } from 'node:path'
 import { slug } from 'github-slugger'
 import { defineConfig } from 'vitepress'
-import { pageOf, repository } from '../pages.mjs'
+import { contents } from '../contents.mjs'
+import { repository } from '../pages.mjs'
 
-/** From the headings and lists of the manual's index, so that the two cannot differ. */
-function sidebar() {
-  const groups = []
-  let items = []
-  for (const line of readFileSync(join(repository, 'docs/README.md'), 'utf8').split('\n')) {
-    const [, depth, heading] = /^(###?) (.*)/.exec(line) ?? []
-    const [, text, link] = /^(?:-|\d+\.) \[(.*?)\]\((.*?)\)/.exec(line) ?? []
-    if (link !== undefined) items.push({ text, link: `/${pageOf(posix.join('docs', link))}` })
-    if (heading === undefined) continue
-    items = []
-    if (depth === '##') groups.push({ text: heading, items, collapsed: groups.length > 1 })
-    else groups.at(-1).items.push({ text: heading, items })
-  }
-  return groups
+const sidebar = {
+  '/api/': JSON.parse(readFileSync(join(repository, 'site/.pages/api/sidebar.json'), 'utf8')),
+  '/': contents().map((group, at) => ({ ...group, collapsed: at > 1 })),
 }
 
-/** Users search the manual. The pages for contributors would crowd it out. */
+/** Users search the manual. The pages for contributors and lists of links would crowd it out. */
 function searchedText(source, page, markdown) {
-  const isSearched = !/^(docs\/internals|src|test|source)\//.test(page.relativePath)
+  const isSearched = !/^(docs\/internals|src|test|source)\/|^api\/.*index\.md$/.test(page.relativePath)
   return isSearched ? markdown.render(source, page) : ''
 }
 
@@ -31,6 +21,7 @@ export default defineConfig({
   description: 'An embedded, replicated database for browsers and Node',
   srcDir: '.pages',
   outDir: 'dist',
+  metaChunk: true,
   ignoreDeadLinks: 'localhostLinks',
   // The pages are GitHub's Markdown: its anchors, and no Vue in the text.
   markdown: {
@@ -44,14 +35,15 @@ export default defineConfig({
   },
   // On a phone a table scrolls sideways, and its cells would have one word a line.
   head: [['style', {}, '@media (max-width: 640px) { .vp-doc td + td { min-width: 12em } }']],
-  vite: { build: { chunkSizeWarningLimit: 1024 } },
+  vite: { build: { chunkSizeWarningLimit: 2048 } },
   themeConfig: {
     nav: [
       { text: 'Manual', link: '/docs/' },
+      { text: 'API', link: '/api/', activeMatch: '^/api/' },
       { text: 'Examples', link: '/examples/' },
       { text: 'Changelog', link: '/CHANGELOG' },
     ],
-    sidebar: sidebar(),
+    sidebar,
     outline: [2, 3],
     search: { provider: 'local', options: { detailedView: true, _render: searchedText } },
   },

@@ -43,7 +43,17 @@ export interface Violation {
   readonly message: string
 }
 
-const unread = new Set(['node_modules', 'dist', '.git', '.tsbuild', 'coverage', 'test-results', '.demo', '.harmonydb'])
+const unread = new Set([
+  'node_modules',
+  'dist',
+  '.git',
+  '.tsbuild',
+  'coverage',
+  'test-results',
+  '.demo',
+  '.harmonydb',
+  '.pages',
+])
 const deployed = ['.conf', '.service', '.yaml']
 const textExtensions = new Set([
   '.ts',
