@@ -328,6 +328,7 @@ function withoutLockedCatalog(access: TransactionAccess): ReadSource {
   const { source } = access
   return {
     ended: () => source.ended(),
+    hasLoaded: source.hasLoaded,
     isPartial: source.isPartial,
     pageOf: (request, lock) => source.pageOf(request, lock),
     // Only a transaction can lock.

@@ -16,6 +16,7 @@ type Local =
   | 'liveRangesMax'
   | 'mayHide'
   | 'isDrafted'
+  | 'hasLoaded'
   | 'overlay'
   | 'find'
   | 'peek'

@@ -18,6 +18,7 @@ import type {
   UntypedCalls,
   Who,
 } from '../api/types.ts'
+import type { ByteRange } from '../base/bytes.ts'
 import type { Diagnosis } from '../base/diagnosis.ts'
 import type { WriteName } from '../cluster/clients/writes.ts'
 import type { LockParameters } from '../locks/locks.ts'
@@ -399,6 +400,8 @@ interface LiveHints {
   mayHide?(key: Uint8Array): boolean
   /** For live results: whether a draft has written this value. */
   readonly isDrafted?: (value: object) => boolean
+  /** Whether a guest's screen can read all of a range offline. Undefined for others. */
+  readonly hasLoaded?: ((range: ByteRange) => boolean | undefined) | undefined
   readonly overlay?: LiveOverlay
 }
 

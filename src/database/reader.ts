@@ -35,7 +35,7 @@ import {
   signalOf,
 } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
-import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot } from '../core-ports/ports.ts'
+import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core-ports/ports.ts'
 import type { LockMode } from '../locks/lock-kinds.ts'
 import { unlessAborted } from './abort.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
@@ -70,6 +70,7 @@ export const readFrom = <O extends CoreReadOptions, T>(
 export interface ReadSource {
   /** Whether its pages come from this realm, as its core made them. */
   readonly isDirect?: boolean
+  readonly hasLoaded?: Data['hasLoaded']
   readonly isPartial?: CoreSnapshot['isPartial']
   readonly fallback?: ReadFallback | undefined
   /** The error for all further reads; undefined while reads are possible. */

@@ -12,6 +12,7 @@ const noConsistency = 'reads of a snapshot take no consistency: they see its sta
 
 export class CoreStateReader extends ReadableSource implements Snapshot {
   readonly version: string
+  readonly hasLoaded: Data['hasLoaded']
   readonly isPartial: CoreSnapshot['isPartial']
   private readonly core: Data
   private readonly name: string
@@ -34,6 +35,7 @@ export class CoreStateReader extends ReadableSource implements Snapshot {
     this.core = core
     this.name = name
     this.version = version
+    this.hasLoaded = core.hasLoaded
     this.isPartial = isPartial
     this.dbEnded = dbEnded
     this.documents = documents

@@ -16,6 +16,7 @@ const noConsistency = 'live functions take no consistency: they read one snapsho
 
 export class RecordedState extends ReadableSource implements LiveState {
   readonly ranges: ByteRange[] = []
+  readonly hasLoaded: Data['hasLoaded']
   readonly isPartial: CoreSnapshot['isPartial']
   /** The state has expired, so what was read is incomplete. */
   isLost = false
@@ -34,6 +35,7 @@ export class RecordedState extends ReadableSource implements LiveState {
     this.core = core
     this.documents = documents
     this.snapshot = snapshot.name
+    this.hasLoaded = core.hasLoaded
     this.isPartial = snapshot.isPartial
   }
 

@@ -29,11 +29,13 @@ const collections = {
     totals: { each: { by: ['project'] } },
   }),
 }
-type App = Database<typeof collections, { raise: number; adopt: string }>
+type App = Database<typeof collections, { raise: number; adopt: string; clear: string }>
 type Tx = Transaction<typeof collections>
 const mutators = {
   raise: async (tx: Tx, id: number) =>
     void (await tx.collections.tasks.update(id, task => ({ ...task, n: task.n + 1 }))),
+  clear: async (tx: Tx, project: string) =>
+    void (await tx.collections.tasks.deleteMany({ where: { project, id: { not: 1 } } })),
   adopt: async (tx: Tx, id: string) => void (await tx.collections.projects.update(id, { owner: 'ada' })),
 }
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i)
@@ -323,5 +325,21 @@ it.each([1, 2, 3, 4, 5, 6])(
     }
     await pass(5000)
     expect([db.cluster.status().health, list.current]).toEqual(['no-quorum', undefined])
+  },
+)
+
+it.each([{}, { where: { project: 'work' } }, { where: { project: 'home' }, orderBy: 'code' }] as const)(
+  'offline, the planner uses the rows that %j has loaded',
+  async loaded => {
+    const { db, tasks, shown, pass, goOffline } = await board({ count: 3 })
+    shown(tasks.live(loaded))
+    await pass(2000)
+    await goOffline()
+    const sorted = shown(tasks.live({ where: { project: 'home' }, orderBy: { n: 'desc' } }))
+    await pass(500)
+    expect(ids(sorted)).toEqual([2, 1, 0])
+    db.mutate.clear('home')
+    await pass(500)
+    expect(ids(sorted)).toEqual([1])
   },
 )

@@ -117,6 +117,6 @@ export abstract class LiveSelection implements LiveQuery {
 
 /** Without an index, only documents in the range matter. */
 const watchedBy = ({ index, collection, ranges }: QueryPlan): readonly ByteRange[] =>
-  index === undefined || ranges.length === 0
+  (index === undefined && ranges.length === 1) || ranges.length === 0
     ? ranges.map(({ from, to }) => ({ from, to }))
     : [rowsOf(collection.number)]

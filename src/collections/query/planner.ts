@@ -5,11 +5,13 @@
  * K20 The result never depends on the choice. The ranges have an entry of each match, and what they
  *     do not decide exactly is tested on the documents.
  */
-import { concatBytes, equalBytes, startsWith } from '../../base/bytes.ts'
+
+import { concatBytes, equalBytes, keySuccessor, startsWith } from '../../base/bytes.ts'
+import { keyOfText, keyText } from '../../base/key-map.ts'
 import { keyBytesMax } from '../../core-ports/limits.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { StoredCollection, StoredIndex } from '../format/catalog.ts'
-import { encodePart, type Fields, idBytesMax, prefixBytes, prefixOf } from '../format/layout.ts'
+import { encodeId, encodePart, type Fields, idBytesMax, keyIn, prefixBytes, prefixOf } from '../format/layout.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
 import type { DeclaredIndex, Definition } from '../schema/definitions.ts'
 import { hasDottedName } from '../schema/dotted-names.ts'
@@ -50,8 +52,8 @@ export function orderedFrom(ordered: Ordered | undefined, after: Position): Orde
   return isWithin && concatBytes(...after).length <= idBytesMax ? ordered : undefined
 }
 
-/** The indexes that the planner must not rely on. */
-export type Avoided = (index: StoredIndex) => boolean
+/** What the planner must not use. Undefined stands for reading a list of ids. */
+export type Avoided = (index: StoredIndex | undefined) => boolean
 
 interface Planning {
   readonly definition: Definition
@@ -84,21 +86,30 @@ export function namedChoice(planning: Planning, branch: Selection | undefined): 
 }
 
 export function plannedChoice(planning: Planning): Choice {
-  const { definition, query } = planning
-  const byId = soughtIn(query.where, definition.key)
+  const { definition, collection, query, avoids } = planning
+  const { values, bounds = {} } = soughtIn(query.where, definition.key) ?? {}
+  const listed = values && !avoids?.(undefined) ? selectionOfIds(collection.number, values) : undefined
   let best: Candidate | undefined
-  if (byId?.values?.length !== 1)
-    for (const declared of definition.indexes) {
-      const candidate = candidateOf(planning, declared)
-      if (candidate !== undefined && (best === undefined || isBetter(candidate.merits, best.merits))) best = candidate
-    }
+  for (const declared of listed === undefined ? definition.indexes : []) {
+    const candidate = candidateOf(planning, declared)
+    if (candidate !== undefined && (best === undefined || isBetter(candidate.merits, best.merits))) best = candidate
+  }
   if (best !== undefined) return best.choice
-  const [id] = byId?.values?.length === 1 ? byId.values : []
-  const { number } = planning.collection
-  const bounds = id === undefined ? (byId?.bounds ?? {}) : { gte: id, lte: id }
-  const selection = fittingSelection(bounds, number, undefined) ?? selectionOf({}, number, undefined)
+  const selection =
+    listed ?? fittingSelection(bounds, collection.number, undefined) ?? selectionOf({}, collection.number, undefined)
   const ordered = orderedIn(planning, undefined, {})
   return { declared: undefined, index: undefined, source: 'ids', selection, decided: [], ordered }
+}
+
+/** A range with one key for each. Undefined if there are too many, or if one cannot be an id. */
+function selectionOfIds(number: number, ids: readonly unknown[]): Selection | undefined {
+  if (ids.length > rangesMax) return undefined
+  try {
+    const keys = [...new Set(ids.map(id => keyText(keyIn(number, encodeId(id, 'id')))))].sort().map(keyOfText)
+    return { ranges: keys.map(from => ({ from, to: keySuccessor(from), shared: prefixBytes })) }
+  } catch {
+    return undefined
+  }
 }
 
 interface Candidate {
@@ -131,7 +142,13 @@ function candidateOf(planning: Planning, declared: DeclaredIndex): Candidate | u
   if (selection === undefined) return undefined
   return {
     choice: { declared, index, source, selection, decided, ordered, check: checkOf(planning, index, ranges) },
-    merits: [opennessOf(open, index, selection), equal, Number(hasRange), Number(ordered !== undefined), -on.length],
+    merits: [
+      opennessOf(open, index, selection),
+      words ? 0 : equal,
+      Number(hasRange),
+      Number(ordered !== undefined),
+      -on.length,
+    ],
   }
 }
 

@@ -1,8 +1,9 @@
 /** Makes the plan of a query: from the catalog in its state, or from the one that is known. */
+
 import { isHarmonyError } from '../../base/errors.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
-import { type Catalog, collectionIn, emptyCatalog, type StoredIndex, withCollection } from '../format/catalog.ts'
+import { type Catalog, collectionIn, emptyCatalog, withCollection } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
 import { catalogKey } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -11,6 +12,7 @@ import { loadTextRules, needsLoading } from '../words/loaded.ts'
 import { hasNoBlanks, hidesDocuments, needsCheck } from './blanks.ts'
 import type { GivenQuery } from './given.ts'
 import { planWithoutCatalog, QueryPlan } from './plan.ts'
+import { selectionOf } from './ranges.ts'
 import { firstRequest } from './source.ts'
 import type { State } from './state.ts'
 
@@ -32,23 +34,27 @@ export async function planIn(
     planWithoutCatalog(definition, query)
     return { plan: undefined, catalog }
   }
-  const hiding: StoredIndex[] = []
-  const readsAll =
-    state.budget === 'spent' ||
-    (keepsRows(state, definition) && collection.open === undefined && query?.orderBy === undefined)
+  const hiding: unknown[] = []
   for (;;) {
-    const plan = new QueryPlan(definition, collection, query, { avoids: index => readsAll || hiding.includes(index) })
+    const plan = new QueryPlan(definition, collection, query, { avoids: index => hiding.includes(index) })
+    if (plan.isPlanned && (state.budget === 'spent' || scansForOffline(state, plan)))
+      return { plan: plan.withoutIndex(), catalog }
     if (!needsCheck(plan) || !(await hidesDocuments(state, plan))) return { plan, catalog }
-    hiding.push(plan.index!)
+    hiding.push(plan.index)
   }
 }
 
 /**
- * Offline, the screen of a guest with drafts has only the ranges that it has read. If it reads a
- * whole collection for one `where`, it can answer any other, and released apps rely on that.
+ * Offline, the screen of a guest with drafts has only the ranges that it has read, so it prefers
+ * those. A `where` alone reads the whole collection otherwise. Any other query then works offline,
+ * and released apps rely on that.
  */
-const keepsRows = ({ source, catalogs }: State, { isOfPreview }: Definition): boolean =>
-  source.isPartial !== undefined || (isOfPreview === true && catalogs.isFiltered?.() === true)
+function scansForOffline(state: State, { definition, collection, order, ranges }: QueryPlan): boolean {
+  const hasLoaded = state.source.hasLoaded ?? definition.hasLoaded
+  const hasAll = hasLoaded?.(selectionOf({}, collection.number, undefined).ranges[0]!)
+  if (hasAll === undefined || collection.open !== undefined) return false
+  return hasAll || (order!.isById && !ranges.every(range => hasLoaded!(range)))
+}
 
 /** The plan for a first request. Undefined if the known catalog allows none. */
 export function knownPlan(

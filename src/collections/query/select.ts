@@ -49,7 +49,7 @@ export async function select(
       continue
     }
     // An earlier build may have deleted a document before it has made its copy of the index.
-    const isExact = state.isOne && part.index?.empties === undefined
+    const isExact = state.isOne && part.index !== undefined && part.index.empties === undefined
     for await (const batch of batchesIn(state, part, wanted)) {
       const wantsMore = await filter.take(batch, visit)
       assert(

@@ -38,6 +38,10 @@ export async function* batchesIn(
   if (plan.source === 'collection') {
     for await (const { page } of pagesIn(state, rowsOf(plan.collection.number), { reverse: false, size: pageEntries }))
       yield { rows: page }
+  } else if (plan.source === 'ids' && plan.isMerged) {
+    const listed = plan.ranges.map(({ from }) => ({ id: from.subarray(prefixBytes) }))
+    if (plan.reverse) listed.reverse()
+    while (listed.length > 0) yield { rows: await rowsAt(state, plan, listed.splice(0, pageEntries)) }
   } else if (plan.source === 'ids') {
     const size = Math.max(paging.size, Math.min(paging.ahead, documentsAhead))
     for await (const { page } of pagesIn(state, plan.ranges[0]!, { ...paging, size })) yield { rows: page }

@@ -18,7 +18,8 @@ export const ourOption = lookUpIn({
 
 export const ourCombinator = lookUpIn({
   or,
-  and: "the conditions side by side: where: { state: 'open', owner: 'ada' }",
+  and: "the conditions side by side: where: { state: 'open', owner: 'ada' }. A second condition on one field goes into or: [{ … }]",
+  not: "not inside the field: where: { state: { not: 'done' } }",
 })
 
 /** Such as '-due', 'due desc', or the second of ['due', 'desc']. */

@@ -40,7 +40,8 @@ export function assertLastFits(definition: Definition, columns: readonly string[
   }
 }
 
-function assertFits({ name, schema }: Definition, field: string, value: unknown, at: string): void {
+/** @throws VALIDATION */
+export function assertFits({ name, schema }: Definition, field: string, value: unknown, at: string): void {
   const type = typeOf(value)
   if (type === undefined) return
   const types = fieldsOf({ schema }).typesOf(field)

@@ -120,7 +120,7 @@ function fieldTestOf(given: unknown, at: string, mayNegate: boolean): Test<reado
   const names = Object.keys(parts).sort()
   const unknown = names.find(name => !operators.includes(name))
   if (unknown !== undefined) {
-    const ours = at.endsWith('.or') ? ourCombinator('or') : ourOperator(unknown)
+    const ours = ourOperator(unknown) ?? (mayNegate ? ourCombinator(at.split('.').at(-1)!) : undefined)
     const all = `the operators are ${operators.join(', ')}, and a nested field has a name with a dot`
     throw invalid(`${at} has the unknown operator ${shown(unknown)}; ${ours === undefined ? all : `write ${ours}`}`)
   }

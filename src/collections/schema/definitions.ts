@@ -4,6 +4,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { CollectionDefinitions } from '../../api/collection-types.ts'
 import { optionsOf } from '../../core-ports/option-names.ts'
 import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import type { EditedCollection } from '../../database/equal-results.ts'
 import type { RecentDocuments } from '../drafted/recent-documents.ts'
 import { type DeclaredTotal, totalsOf } from '../totals/declared.ts'
@@ -32,7 +33,8 @@ export interface Definition {
   readonly beside?: (name: string) => Definition | undefined
   /** A host limits the requests of its queries. */
   readonly isOfGuest?: boolean
-  readonly isOfPreview?: boolean | undefined
+  /** Only in previews. */
+  readonly hasLoaded?: Data['hasLoaded']
   /**
    * In the place of `declaredTotals`, for reads. A command cannot declare the totals that it finds:
    * it would store their bounds, which the app may have changed since (SUM5).

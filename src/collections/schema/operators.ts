@@ -14,6 +14,7 @@ import { isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, encoded, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
+import { fieldsOf } from './field-tree.ts'
 import { hasTransform } from './field-types.ts'
 import { listed, type Steps, validated } from './validation.ts'
 import type { Place } from './watched-fields.ts'
@@ -43,6 +44,8 @@ export function takenChange(definition: Definition, change: object): Fields {
       throw refusal(definition, place, why)
     }
     const copy = (plain: unknown) => copyOf(plain, inner => refuse(misplaced(inner)))
+    if (isCopiedPatch(definition, value, place))
+      refuse('patch() does not survive JSON or a clone; call it where you update')
     if (!isOperator(value)) return copy(value)
     const { kind, operand } = value
     if (place[0] === definition.key) refuse('an update cannot change the id, so it takes no operator')
@@ -59,6 +62,13 @@ export function takenChange(definition: Definition, change: object): Fields {
   if (isOperator(change)) throw refusal(definition, [], misplaced(change))
   return mapFields(change, (value, name) => taken(value, [name]))
 }
+
+/** The schema would strip what is left of it, and the update would store an empty object. */
+const isCopiedPatch = (definition: Definition, value: unknown, place: Place): boolean =>
+  fieldOf(value, 'kind') === 'patch' &&
+  !isOperator(value) &&
+  isRecord(fieldOf(value, 'operand')) &&
+  fieldsOf(definition).insteadOf([...place, 'operand'].join('.')) !== undefined
 
 /** Undefined if the operand fits. */
 function expectedOperand({ kind, operand }: Operator): string | undefined {

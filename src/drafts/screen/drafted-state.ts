@@ -37,7 +37,7 @@ export type TransactionCore = Locking &
 export type Above = Pick<DraftedState, 'writes' | 'trace'>
 
 /** The committed rows: a core, or what a guest knows. */
-export interface Below {
+export interface Below extends Pick<Data, 'hasLoaded'> {
   getMany(keys: readonly Uint8Array[], options: CoreReadOptions, above?: Above): ReturnType<Data['getMany']>
   scan(request: CoreScan, above?: Above): ReturnType<Data['scan']>
 }
@@ -77,6 +77,8 @@ export class DraftedState implements TransactionCore {
     this.snapshot = () => snapshot
     this.writes = writes
   }
+
+  readonly hasLoaded: Data['hasLoaded'] = range => this.below.hasLoaded?.(range)
 
   get clock(): Data['clock'] {
     return this.core.clock

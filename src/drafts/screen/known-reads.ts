@@ -45,6 +45,10 @@ abstract class KnownReads implements Below {
    */
   protected abstract onUnknown(lack: Lack, above: Above | undefined, isRest: boolean): Promise<boolean>
 
+  hasLoaded(range: ByteRange): boolean {
+    return this.known.covers(range)
+  }
+
   async getMany(keys: readonly Uint8Array[], _: CoreReadOptions, above?: Above): Promise<PackedEntries> {
     const { known } = this
     const rows = keys.map(key => known.get(key))

@@ -93,6 +93,11 @@ export class KnownRows {
     return this.rows.get(text) ?? (spanAt(this.known, text) && null)
   }
 
+  covers(range: ByteRange): boolean {
+    const { from, to } = spanOf(range)
+    return to <= (spanAt(this.known, from)?.to ?? from)
+  }
+
   /** The first rows of a range, as far as it is known. Undefined if its start is not. */
   page(range: ByteRange, reverse: boolean, limit: number): { rows: Row[]; done: boolean } | undefined {
     const { from, to } = spanOf(range)

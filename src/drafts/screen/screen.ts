@@ -4,6 +4,7 @@
  * becomes an input of `machine.ts`.
  */
 
+import type { ByteRange } from '../../base/bytes.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { watchEnded } from '../../core-ports/cursor.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
@@ -89,6 +90,7 @@ export class Screen implements Data, Frames, PageSide {
   readonly timeline = () => this.core.timeline?.() ?? ''
   readonly write = (request: CoreWrite) => this.core.write(request)
   readonly statusSnapshot = () => this.core.statusSnapshot()
+  readonly hasLoaded = (range: ByteRange) => this.driver.state.base.known?.covers(range)
   readonly isDrafted = (value: object): boolean => this.authorOf(value) !== undefined
 
   /** The draft whose change a value shows, as it was read from a live result. */

@@ -181,6 +181,7 @@ export const queryRules = [
       const { cursor: after } = await elsewhere.collections.cards.page(later)
       await expect(cards.page({ ...later, after })).rejects.toMatchObject({ code: 'FORBIDDEN' })
       expect([await cards.find({ where: { id: 'e' } }), await cards.count({ where: { id: 'e' } })]).toEqual([[], 0])
+      expect(await cards.find({ where: { id: anyOf(['e', 'a', 'z']) } })).toMatchObject([{ id: 'a' }])
       const many = anyOf(Array.from({ length: 101 }, (_, rank) => rank))
       await expect(cards.find({ index: 'byBoard', eq: ['todo', many] })).rejects.toMatchObject({ code: 'TOO_LARGE' })
 

@@ -1,4 +1,5 @@
 /** K30: `updateMany` and `deleteMany`. */
+
 import { type } from 'arktype'
 import fc from 'fast-check'
 import * as v from 'valibot'
@@ -9,6 +10,7 @@ import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
+import { patch } from '../../../src/collections/operators.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -61,12 +63,16 @@ it('refuses a query that would select the wrong documents, also in a transaction
     [{ where: { or: [{ id: 7 }, { or: [{ rank: undefined }] }] } }, 'where.or[1].or[0].rank is undefined'],
     [{ where: { or: [{ 'place.town': null }] } }, 'it has place.city'],
     [{ orderBy: ['id', { rnak: 'desc' }], limit: 1 }, 'lacks'],
+    [{ filter: async () => false }, 'must not be async'],
+    [{ where: { or: [{ id: { not: { anyOf: ['1'] } } }] } }, 'where.id.not is "1"'],
+    [{ orderBy: { rank: undefined }, offset: 1 }, 'orderBy.rank is undefined'],
     [{ where: { rnak: null } }, 'lacks; it has id, rank'],
   ] as [never, string][]) {
     const refusal = { code: 'VALIDATION', message: expect.stringContaining(words) }
     await expect(items.deleteMany(query, batches)).rejects.toMatchObject(refusal)
     await expect(db.transaction(tx => void tx.collections.items.updateMany(query, {}))).rejects.toMatchObject(refusal)
   }
+  await expect(items.updateMany({}, structuredClone({ place: patch({}) }) as never)).rejects.toThrow('does not survive')
   await expect(items.updateMany({ gt: 9 }, 7 as never)).rejects.toThrow('or a function')
   await expect(items.deleteMany({}, { ...batches, idempotencyKey: 'k' })).rejects.toThrow('one commit')
   await expect(db.transaction(tx => tx.collections.items.deleteMany({}, batches as never))).rejects.toThrow('atomic')

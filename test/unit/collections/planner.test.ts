@@ -84,6 +84,7 @@ describe('the planner', () => {
     [{ where: { owner: 'bob' }, orderBy: { due: 'desc' }, limit: 20 }, 1, 21],
     [{ where: { owner: 'ada' } }, 1, 31],
     [{ where: { id: 77 } }, 1, 2],
+    [{ where: { id: { anyOf: [5000, 7, -1] } } }, 2, 4],
     [{ where: { owner: 'cy' }, limit: 20 }, 8, 2000],
   ])('answers %j with at most %i requests and %i rows', async (query, requests, rows) => {
     await tasks.find(query)
@@ -180,6 +181,7 @@ describe('a mistake', () => {
     [{ where: { or: [{ due: { in: [1] } }] } }, 'where.or[0].due has the unknown operator "in"; write anyOf'],
     [{ where: { due: { ne: 1 } } }, 'write { not: value }'],
     [{ where: { or: [undefined] } }, 'where.or[0] must be an object'],
+    [{ where: { not: { due: 1 } } }, 'write not inside the field'],
     [{ sort: 'due' }, 'write orderBy'],
     [{ skip: 1 }, 'write offset'],
     [{ take: 1 }, 'write limit'],
@@ -192,6 +194,11 @@ describe('a mistake', () => {
         code: 'VALIDATION',
         message: expect.stringContaining(advice),
       })
+  })
+
+  it('such as an empty search deletes nothing', async () => {
+    for (const match of ['', ' ?', null])
+      await expect(tasks.deleteMany({ index: 'text', match })).rejects.toThrow('without a word')
   })
 
   it('in the size of or is refused before any read', async () => {

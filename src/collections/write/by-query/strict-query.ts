@@ -2,10 +2,12 @@
  * The query of `updateMany` and `deleteMany`. A read skips an `undefined` condition, and takes a
  * misspelt field for a missing value. A write would then change the wrong documents.
  */
+
 import { invalid, isArray, shown } from '../../../core-ports/options.ts'
-import { isRecord } from '../../format/values.ts'
+import { fieldOf, isRecord } from '../../format/values.ts'
 import { copyOfQuery, type GivenQuery } from '../../query/given.ts'
 import { planWithoutCatalog } from '../../query/plan.ts'
+import { assertFits } from '../../query/value-types.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { fieldsOf } from '../../schema/field-tree.ts'
 
@@ -31,13 +33,40 @@ export function strictQuery(call: string, definition: Definition, given: unknown
     if (at !== 'where' && Object.keys(value).length === 0) throw lacksValue(at, 'an empty condition')
     for (const [name, one] of Object.entries(value)) assertDefined(one, `${at}.${name}`)
   }
-  if (query.match === null) throw lacksValue('match', 'null')
+  if (query.match !== undefined) {
+    const { terms, branches, condition } = planWithoutCatalog(definition, {
+      index: query.index,
+      eq: query.eq,
+      match: query.match,
+    })
+    if ((terms[0] ?? branches ?? condition) === undefined) throw lacksValue('match', 'without a word')
+  }
+  if (query.orderBy !== undefined) assertDefined(query.orderBy, 'orderBy')
   for (const [part, value] of Object.entries(query)) if (!optional.includes(part)) assertDefined(value, part)
   for (const field of fieldsIn([query.where, query.orderBy])) {
     const others = fieldsOf(definition).insteadOf(field)
     if (others !== undefined) throw lacksField(call, definition, field, `it has ${others.join(', ')}`)
   }
-  return query
+  assertExclusionsFit(definition, query.where)
+  const { filter } = query
+  if (typeof filter !== 'function') return query
+  const checked = (document: unknown): unknown => {
+    const verdict = filter(document)
+    if (typeof verdict?.then !== 'function') return verdict
+    verdict.then(undefined, () => {})
+    throw invalid(`the filter of ${call} returned a promise, which would select every document; it must not be async`)
+  }
+  return { ...query, filter: checked }
+}
+
+/** With numbers as ids, `not: '1'` would spare nothing. */
+function assertExclusionsFit(definition: Definition, where: unknown): void {
+  for (const [field, test] of Object.entries(where ?? {})) {
+    if (isArray(test)) for (const branch of test) assertExclusionsFit(definition, branch)
+    const not = fieldOf(test, 'not')
+    for (const value of isRecord(not) ? Object.values(not).flat() : [not])
+      assertFits(definition, field, value, `where.${field}.not`)
+  }
 }
 
 /** Fields that only a transform could add. They are refused unless a selected document has them. */
