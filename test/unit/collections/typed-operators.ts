@@ -80,4 +80,5 @@ export function operators(db: Database<{ posts: typeof posts }>, user: string): 
   void db.collections.posts.update('a', post => ({ ...post, likes: increment(1) }))
 }
 
-export const generic = <T>(rows: Collection<T, T, string, object>, change: Partial<T>) => rows.update('a', change)
+export const generic = <T extends object>(rows: Collection<T, T, string, object>, change: Partial<T>) =>
+  rows.update('a', change)
