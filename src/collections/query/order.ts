@@ -16,7 +16,8 @@ import { hasDirection } from './spellings.ts'
 import { type Condition, valuesOf } from './where.ts'
 
 const columnsMax = 16
-const surrogate = /[\ud800-\udfff]/
+
+export const hasSurrogates = (value: unknown): boolean => typeof value === 'string' && /[\ud800-\udfff]/.test(value)
 
 interface Column {
   readonly field: string
@@ -51,7 +52,7 @@ export class Order {
   plainFirstOf(document: Fields): number | string | undefined {
     const values = this.readers[0]!(document)
     const value = values.length === 1 ? values[0] : undefined
-    return typeof value === 'number' || (typeof value === 'string' && !surrogate.test(value)) ? value : undefined
+    return typeof value === 'number' || (typeof value === 'string' && !hasSurrogates(value)) ? value : undefined
   }
 
   positionOf(document: Fields): Position {

@@ -19,7 +19,7 @@ import { fieldsOf } from '../schema/field-tree.ts'
 import { typeOf } from '../schema/field-types.ts'
 import { type Access, accessOf, declaredIndex } from './access.ts'
 import type { GivenQuery } from './given.ts'
-import type { Order, Position } from './order.ts'
+import { hasSurrogates, type Order, type Position } from './order.ts'
 import { boundNames, type GivenRanges, guestRangesMax, rangesMax, type Selection, selectionOf } from './ranges.ts'
 import { assertBoundsFit } from './value-types.ts'
 
@@ -206,8 +206,6 @@ function soughtIn(where: unknown, field: string): Sought | undefined {
   const bounds = { ...whole, ...Object.fromEntries(used.map(name => [name, given[name]])) }
   return { bounds, isExact: whole !== undefined && used.length === all.length }
 }
-
-const hasSurrogates = (value: unknown): boolean => typeof value === 'string' && /[\ud800-\udfff]/.test(value)
 
 /** Undefined for what `where` accepts and an index does not, such as a long text. */
 function fittingSelection(ranges: GivenRanges, number: number, index: DeclaredIndex | undefined) {
