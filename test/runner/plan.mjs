@@ -34,6 +34,7 @@ const parts = {
   tidy: { vitest: 'tidy' },
   types: { command: ['typescript-native/bin/tsc', '-b'] },
   lint: { command: ['@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'] },
+  unused: { command: ['knip/bin/knip.js', '--no-progress'] },
   seeds: { vitest: 'simulation', among: ['simulation/cluster.test.ts'], env: { SEEDS: '10' } },
 }
 

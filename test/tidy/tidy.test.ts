@@ -16,15 +16,7 @@ import {
   promisesBelowDatabase,
   wideComments,
 } from './language.ts'
-import {
-  brokenImports,
-  collectionFolders,
-  cycles,
-  deadFiles,
-  importDirection,
-  raftMeetsStorage,
-  wholeCores,
-} from './layers.ts'
+import { brokenImports, collectionFolders, cycles, importDirection, raftMeetsStorage, wholeCores } from './layers.ts'
 import { brokenLinks, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
@@ -201,27 +193,6 @@ const rules: readonly Rule[] = [
           'src/base/d.ts': '',
         },
         breaks: ['src/base/a.ts:1'],
-      },
-    ],
-  },
-  {
-    title: 'no file is dead',
-    check: deadFiles,
-    samples: [
-      {
-        files: {
-          'platform/node/entry.ts': `import { a } from '../../src/base/a.ts'\nnew URL('../../src/base/w.ts', import.meta.url)`,
-          'src/base/a.ts': '',
-          'src/base/w.ts': '',
-          'src/base/dead.ts': `import './deader.ts'`,
-          'src/base/deader.ts': '',
-          'test/unit/a.test.ts': `import './kit.ts'`,
-          'test/unit/kit.ts': '',
-          'demo/index.html': `<script src="./main.ts"></script>`,
-          'demo/main.ts': '',
-          'notes.md': '`src/base/dead.ts`',
-        },
-        breaks: ['src/base/dead.ts:1', 'src/base/deader.ts:1'],
       },
     ],
   },

@@ -1,10 +1,6 @@
 /**
  * The source tree as the tidy rules see it: the text of each file by path, parsed once. Rules take
  * a `Tree`, so that tests can also give them samples.
- *
- * A file refers to another by imports, re-exports, dynamic imports, `import('…')` types, and any
- * string that names an existing file, relative to the file or to the root (worker URLs, spawned
- * scripts, script tags of pages).
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { extname, posix } from 'node:path'
@@ -30,8 +26,6 @@ export interface SourceFile {
   /** The syntax tree of TypeScript and JavaScript files. */
   readonly code: ts.SourceFile | undefined
   readonly imports: readonly Import[]
-  /** Files that strings in this file name. */
-  readonly mentions: readonly string[]
 }
 
 export type Tree = ReadonlyMap<string, SourceFile>
@@ -103,22 +97,17 @@ export function treeOf(texts: Readonly<Record<string, string>>): Tree {
 
 function parse(path: string, text: string, paths: ReadonlySet<string>): SourceFile {
   const lines = text === '' ? 0 : text.split('\n').length - (text.endsWith('\n') ? 1 : 0)
-  if (!codeExtensions.has(extname(path))) {
-    // In quotes or brackets, or a word of a command in package.json.
-    const named = text.match(/(?<=["'(\s])[^"'()\s]+\.(?:tsx?|mjs|js|css|svg)(?=["')\s])/g) ?? []
-    return { path, text, lines, code: undefined, imports: [], mentions: filesOf(path, named, paths) }
-  }
+  if (!codeExtensions.has(extname(path))) return { path, text, lines, code: undefined, imports: [] }
   const code = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
   const imports: Import[] = []
-  const strings: string[] = []
   visit(code, node => {
     const found = importOf(node)
     if (found !== undefined) {
       const target = resolve(path, found.specifier, paths)
       imports.push({ ...found, target, line: lineOf(code, node) })
-    } else if (ts.isStringLiteralLike(node)) strings.push(node.text)
+    }
   })
-  return { path, text, lines, code, imports, mentions: filesOf(path, strings, paths) }
+  return { path, text, lines, code, imports }
 }
 
 function importOf(node: ts.Node): { specifier: string; typeOnly: boolean } | undefined {
@@ -155,18 +144,6 @@ function resolve(from: string, specifier: string, paths: ReadonlySet<string>): s
   if (!isRelative(specifier)) return undefined
   const path = posix.join(posix.dirname(from), specifier.split('?', 1)[0] ?? '')
   return paths.has(path) ? path : undefined
-}
-
-function filesOf(from: string, strings: readonly string[], paths: ReadonlySet<string>): string[] {
-  const found = new Set<string>()
-  for (const string of strings) {
-    if (!/\.[a-z]+$/.test(string)) continue
-    const beside = posix.join(posix.dirname(from), string)
-    if (paths.has(beside)) found.add(beside)
-    else if (paths.has(posix.normalize(string))) found.add(posix.normalize(string))
-  }
-  found.delete(from)
-  return [...found]
 }
 
 export function visit(node: ts.Node, see: (node: ts.Node) => void): void {
