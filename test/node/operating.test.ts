@@ -318,7 +318,7 @@ test('each section of the pages has a procedure here, or has no steps', () => {
     'What is saved',
     'When the clock was wrong',
     'Metrics',
-    'How many rooms a host bears',
+    'Capacity and scaling',
   ]
   const pages = ['operating', 'host-backups']
     .map(name => readFileSync(new URL(`../../docs/reference/${name}.md`, import.meta.url), 'utf8'))
