@@ -1,6 +1,6 @@
 /**
  * The lines of `harmonydb simulate --trace`: the events of a consensus run in one total order, `n`
- * from 1. `docs/internals/simulator.md` documents them in a table, for users who validate
+ * from 1. `docs/reference/simulator.md` documents them in a table, for users who validate
  * runs with their own tools. `test/simulation/trace.test.ts` is an example of such a tool.
  *
  * Peers are named p0, p1… if the trace knows them, and by id otherwise. Times are virtual. Messages
