@@ -9,7 +9,14 @@ import { HarmonyError } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { type Catalog, collectionIn, decodeCatalog, emptyCatalog, type StoredCollection } from './catalog.ts'
+import {
+  type Catalog,
+  collectionIn,
+  decodeCatalog,
+  emptyCatalog,
+  type StoredCollection,
+  type StoredIndex,
+} from './catalog.ts'
 import { catalogKey, prefixOf } from './layout.ts'
 
 export interface KnownCatalog {
@@ -25,6 +32,11 @@ export class CatalogMemory {
   readonly isFiltered: (() => boolean) | undefined
   /** As `Data.timeline`. */
   readonly timeline: () => string
+  /**
+   * The indexes that hide no document (`query/blanks.ts`). Each version of the catalog has its own
+   * objects. A copy starts without them, because its state has other documents.
+   */
+  readonly checked = new WeakSet<StoredIndex>()
   private known: KnownCatalog | undefined
   private knownIn = ''
   private last: { readonly bytes: Uint8Array; readonly catalog: Catalog } | undefined

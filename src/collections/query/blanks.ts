@@ -7,19 +7,18 @@ import { isHarmonyError } from '../../base/errors.ts'
 import type { CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
 import { pageEntries } from '../../database/scan.ts'
 import type { StoredIndex } from '../format/catalog.ts'
+import type { CatalogMemory } from '../format/known-catalog.ts'
 import { assertEntriesFit, blanksOf, catalogKey, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { type EntrySource, pagesIn } from './entries.ts'
+import { pagesIn } from './entries.ts'
 import type { QueryPlan } from './plan.ts'
 import { firstRequest, idAt, rowsAt } from './source.ts'
+import type { Newest, State } from './state.ts'
 
-/** Each version of the catalog has its own objects. */
-const checked = new WeakSet<StoredIndex>()
-
-export const needsCheck = ({ check, index }: QueryPlan): boolean =>
+export const needsCheck = ({ checked }: CatalogMemory, { check, index }: QueryPlan): boolean =>
   check === 'always' || (check === 'once' && !checked.has(index!))
 
-export async function hidesDocuments(state: EntrySource, plan: QueryPlan): Promise<boolean> {
+export async function hidesDocuments(state: State, plan: QueryPlan): Promise<boolean> {
   const index = plan.index!
   try {
     for await (const { page } of pagesIn(state, blanksOf(index), { reverse: false, size: pageEntries })) {
@@ -33,19 +32,23 @@ export async function hidesDocuments(state: EntrySource, plan: QueryPlan): Promi
     // A host of 0.4 does not tell a guest that such documents are closed to it.
     if (!isHarmonyError(error, 'FORBIDDEN')) throw error
   }
-  checked.add(index)
+  state.catalogs.checked.add(index)
   return false
 }
 
 /** Sent beside a first request. If this cannot tell, `hidesDocuments` does. */
-export async function hasNoBlanks(core: Data, options: CoreReadOptions, { index }: QueryPlan): Promise<boolean> {
+export async function hasNoBlanks(
+  { core, catalogs }: Newest,
+  options: CoreReadOptions,
+  { index }: QueryPlan,
+): Promise<boolean> {
   try {
     const { entries } = await core.scan(firstRequest(options, firstBlankOf(index!)))
     if (entries.count > 1) return false
   } catch {
     return false
   }
-  checked.add(index!)
+  catalogs.checked.add(index!)
   return true
 }
 

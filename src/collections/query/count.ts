@@ -58,7 +58,7 @@ export async function countAtOnce(
     return (await findAtOnce(newest, options, definition, query))?.length
   if (plan === undefined || plan.isMerged || needsDocuments(plan)) return undefined
   if (plan.ranges.length === 0) return 0
-  const page = await firstPage(newest.core, options, plan, countedRange(plan, [catalogKey]))
+  const page = await firstPage(newest, options, plan, countedRange(plan, [catalogKey]))
   return page?.done && rowsIn(page, at) !== undefined ? plan.countOf(page.count ?? 0) : undefined
 }
 

@@ -79,7 +79,7 @@ export async function findAtOnce(
   const range = first && firstRange(first, definition.isOfGuest)
   if (plan === undefined || first === undefined || range === undefined) return undefined
   if (first === plan || (!plan.sorts && plan.limit <= range.limit)) {
-    const page = await firstPage(core, options, first, range)
+    const page = await firstPage({ core, catalogs }, options, first, range)
     const found = page && wholeIn(page, at, definition, first)
     if (first === plan || found === undefined || plan.offset + found.length === plan.limit) return found
   }
@@ -106,7 +106,7 @@ export function peekDocuments(
     const { catalog, at } = catalogs.take(reader)
     if (collectionIn(catalog, definition.name) === undefined) return []
     const plan = knownPlan(catalogs, definition, query)
-    if (plan === undefined || (needsCheck(plan) && !peekNoBlanks(core, plan))) return undefined
+    if (plan === undefined || (needsCheck(catalogs, plan) && !peekNoBlanks(core, plan))) return undefined
     if (plan.branches !== undefined && (plan.sorts || plan.offset > 0)) return undefined
     const found: Fields[] = []
     // Nothing is awaited, so all pages are of one state.

@@ -2,7 +2,7 @@
 
 import { isHarmonyError } from '../../base/errors.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
-import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
+import type { CorePage, CoreReadOptions, PeekedRange } from '../../core-ports/ports.ts'
 import { type Catalog, collectionIn, emptyCatalog, withCollection } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
 import { catalogKey } from '../format/layout.ts'
@@ -14,7 +14,7 @@ import type { GivenQuery } from './given.ts'
 import { planWithoutCatalog, QueryPlan } from './plan.ts'
 import { selectionOf } from './ranges.ts'
 import { firstRequest } from './source.ts'
-import type { State } from './state.ts'
+import type { Newest, State } from './state.ts'
 
 /** There is no plan if there is no such collection in this state, and therefore no document. */
 export async function planIn(
@@ -39,7 +39,7 @@ export async function planIn(
     const plan = new QueryPlan(definition, collection, query, { avoids: index => hiding.includes(index) })
     if (plan.isPlanned && (state.budget === 'spent' || scansForOffline(state, plan)))
       return { plan: plan.withoutIndex(), catalog }
-    if (!needsCheck(plan) || !(await hidesDocuments(state, plan))) return { plan, catalog }
+    if (!needsCheck(catalogs, plan) || !(await hidesDocuments(state, plan))) return { plan, catalog }
     hiding.push(plan.index)
   }
 }
@@ -71,15 +71,16 @@ export function knownPlan(
 
 /** The answer to a first request. Undefined if the plan has to be made again, in one state. */
 export function firstPage(
-  core: Data,
+  newest: Newest,
   options: CoreReadOptions,
   plan: QueryPlan,
   range: PeekedRange,
 ): Soon<CorePage | undefined> {
+  const { core, catalogs } = newest
   const ask = () => core.scan(firstRequest(options, range))
   const mayBeClosed = plan.isPlanned && plan.index !== undefined && plan.definition.isOfGuest
-  if (!mayBeClosed && !needsCheck(plan)) return ask()
-  return Promise.all([!needsCheck(plan) || hasNoBlanks(core, options, plan), ask()]).then(
+  if (!mayBeClosed && !needsCheck(catalogs, plan)) return ask()
+  return Promise.all([!needsCheck(catalogs, plan) || hasNoBlanks(newest, options, plan), ask()]).then(
     ([isWhole, page]) => (isWhole ? page : undefined),
     // Since the guest has read the catalog, the rules may have opened another index instead.
     error => (mayBeClosed && isHarmonyError(error, 'FORBIDDEN') ? undefined : Promise.reject(error)),

@@ -385,3 +385,36 @@ it.each([
   await expect(list.count(query as never)).rejects.toMatchObject(refusal)
   expect(() => list.live(query as never)).toThrow(message)
 })
+
+describe('a document from before the schema, which an index cannot hold', () => {
+  const query = { where: { owner: 'ada' }, orderBy: 'due' } as const
+
+  async function withSuchADocument() {
+    const schema = z.object({ id: z.number(), owner: z.string(), due: z.number() })
+    const db = openWith({ tasks: collection({ schema, key: 'id', indexes: { byOwner: ['owner', 'due'] } }) })
+    await db.collections.tasks.put({ id: 1, owner: 'ada', due: 1 })
+    const older = openWith({ tasks: collection({ schema: schema.extend({ due: z.unknown() }), key: 'id' }) })
+    await older.collections.tasks.put({ id: 2, owner: 'ada', due: 'x'.repeat(2100) })
+    // Now the handle knows the catalog, which its transactions start from.
+    await db.collections.tasks.count()
+    return db
+  }
+
+  it('is found after a transaction has deleted it, queried and failed', async () => {
+    const db = await withSuchADocument()
+    const failing = db.transaction(async ({ collections: { tasks } }) => {
+      await tasks.delete(2)
+      throw new Error(`${(await tasks.find(query)).length} left`)
+    })
+    await expect(failing).rejects.toThrow('1 left')
+    expect(await db.collections.tasks.find(query)).toHaveLength(2)
+  })
+
+  it('is found in a snapshot after a query of a newer state without it', async () => {
+    const db = await withSuchADocument()
+    const snapshot = await db.snapshot()
+    await db.collections.tasks.delete(2)
+    expect(await db.collections.tasks.find(query)).toHaveLength(1)
+    expect(await snapshot.collections.tasks.find(query)).toHaveLength(2)
+  })
+})
