@@ -1,15 +1,37 @@
-/** The React components of docs/guides/, exactly as they stand there, used as a visitor would. */
+/** The React components of the manual, exactly as they stand there, used as a visitor would. */
 import { expect, type Page, test } from '@playwright/test'
 import { build } from 'esbuild'
-import { startSignalingServer } from '../../platform/node/entry.ts'
+import { defineRules, generateSecret, startSignalingServer } from '../../platform/node/entry.ts'
+import { createHost } from '../../platform/node/hosting/entry.ts'
 import { readExamples, root } from '../examples/markdown.ts'
 import { type ProgramSite, serveProgram } from './program-site.ts'
 
-const guides = readExamples('tsx page')
+const guides = readExamples('tsx', 'tsx page')
 const nameOf = (place: string): string => /([\w-]+)\.md/.exec(place)![1]!
 
-/** Runs the samples of the guide, and then renders this JSX in their scope. */
-type Show = (elements: string) => Promise<void>
+type Host = Awaited<ReturnType<typeof createHost>>
+
+/**
+ * Runs the samples of the guide, and then renders this JSX in their scope. It may call `open`,
+ * which is `openDatabase`. A host is served at `/db`.
+ */
+type Show = (elements: string, host?: Host) => Promise<void>
+
+/** Ada has a role in the room "shop", and a token for it. */
+async function withShop(visit: (host: Host, token: string) => Promise<void>): Promise<void> {
+  const rules = defineRules({
+    version: 1,
+    access: async (who, read) => ((await read.get(['role', who.id])) ? 'member' : false),
+  })
+  const host = await createHost({ dir: test.info().outputPath('rooms'), key: generateSecret(), rules })
+  try {
+    await host.rooms.create('shop')
+    await host.use('shop', db => db.put(['role', 'invite:ada'], 'editor'))
+    await visit(host, await host.use('shop', db => db.cluster.invite({ sub: 'ada' })))
+  } finally {
+    await host.close()
+  }
+}
 
 const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
   async 'sort-and-page'(page, show) {
@@ -35,6 +57,47 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
     const sizes = (images: HTMLImageElement[]) => images.map(one => `${one.naturalWidth}x${one.naturalHeight}`).sort()
     await expect.poll(() => page.locator('img').evaluateAll(sizes)).toEqual(['1024x256', '8x8'])
   },
+
+  async 'live-queries'(page, show) {
+    await show('<Account user="ada" />')
+    await page.getByText('Log out').click()
+    await expect(page.getByRole('link')).toHaveText('Log in')
+  },
+
+  async 'who-is-online'(page, show) {
+    await show(`<Online db={await open('board')} name={location.hash.slice(1) || 'Ada'} />`)
+    const second = await page.context().newPage()
+    await second.goto(`${page.url()}#Bob`)
+    await expect.poll(async () => (await page.locator('span').allTextContents()).sort()).toEqual(['Ada', 'Bob'])
+    await second.close()
+    await expect(page.locator('span')).toHaveText(['Ada'])
+  },
+
+  async devtools(page, show) {
+    await show('')
+    await page.getByRole('button', { name: 'Open HarmonyDB devtools' }).click()
+    await expect(page.getByRole('tab', { name: 'Keys' })).toBeVisible()
+  },
+
+  logins: (page, show) =>
+    withShop(async (host, token) => {
+      const ada = `<Shop userId="ada" getToken={async () => '${token}'} />`
+      await show(`${ada}<Shop userId="bob" getToken={async () => 'wrong'} />`, host)
+      await expect(page.locator('p').first()).toHaveText('Welcome')
+      await expect(page.getByRole('alert')).toContainText('sign in again')
+    }),
+
+  permissions: (page, show) =>
+    withShop(async (host, token) => {
+      const options = JSON.stringify({ name: 'shop', cluster: { host: '/db', room: 'shop', token } })
+      await show(`<Removed db={await open(${options})} name="shop" />`, host)
+      await expect(page.getByRole('alert')).toHaveCount(0)
+      await host.use('shop', db => db.delete(['role', 'invite:ada']))
+      const stored = () => page.evaluate(`import('harmonydb').then(({ listDatabases }) => listDatabases())`)
+      expect(await stored()).toHaveLength(1)
+      await page.getByText('Delete it from this device').click()
+      await expect.poll(stored).toEqual([])
+    }),
 
   async 'sync-state'(page, show) {
     const witness = { dir: test.info().outputPath('witness') }
@@ -74,21 +137,27 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
   },
 }
 
-async function serveRendered(text: string, elements: string): Promise<ProgramSite> {
+async function serveRendered(text: string, elements: string, host: Host | undefined): Promise<ProgramSite> {
   const contents = `${text}
     import { createRoot } from 'react-dom/client'
-    globalThis.db = db
+    import { openDatabase as open } from 'harmonydb'
+    if (typeof db !== 'undefined') globalThis.db = db
     createRoot(document.body.appendChild(document.createElement('main'))).render(<>${elements}</>)`
   const { outputFiles } = await build({
     stdin: { contents, loader: 'tsx', resolveDir: root },
-    alias: { 'harmonydb/react': `${root}dist/bindings/react.js` },
+    alias: {
+      'harmonydb/react': `${root}dist/bindings/react.js`,
+      'harmonydb/devtools': `${root}dist/devtools/index.js`,
+    },
     external: ['harmonydb'],
     jsx: 'automatic',
     bundle: true,
     format: 'esm',
     write: false,
   })
-  return serveProgram(outputFiles[0]!.text)
+  const site = await serveProgram(outputFiles[0]!.text)
+  host?.attach(site.server, { path: '/db' })
+  return site
 }
 
 test('each guide with components is visited', () => {
@@ -101,8 +170,8 @@ for (const { place, text } of guides) {
     page.on('pageerror', error => errors.push(error))
     let site: ProgramSite | undefined
     try {
-      await visits[nameOf(place)]!(page, async elements => {
-        site = await serveRendered(text, elements)
+      await visits[nameOf(place)]!(page, async (elements, host) => {
+        site = await serveRendered(text, elements, host)
         await page.goto(site.url)
         await expect(page).toHaveTitle('done')
       })

@@ -30,7 +30,7 @@ export interface ProgramSite {
 }
 
 /** An origin of its own for a program that imports the built package. */
-export async function serveProgram(program: string): Promise<ProgramSite> {
+export async function serveProgram(program: string): Promise<ProgramSite & { readonly server: http.Server }> {
   const answer = async (path: string): Promise<[type: string, body: string | Uint8Array]> => {
     if (path === '/') return ['text/html', page]
     if (path === '/worker-class.js') return ['text/javascript', workerClass]
@@ -46,6 +46,7 @@ export async function serveProgram(program: string): Promise<ProgramSite> {
   })
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   return {
+    server,
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     stop() {
       server.close()

@@ -12,7 +12,7 @@
  *   sh           in a directory of its own, with `npx harmonydb`
  *   sh serves    the same; the last command runs until it is stopped
  *   sh beside    in the directory of the page's first `sh serves` block, while that runs
- *   tsx          is compiled, and not run
+ *   tsx          React components that stand alone; they run in a browser
  *   js recipe    a file of the app under its heading; also `jsx`, `svelte` and `html`
  *   sh recipe    installs, builds and serves that app
  *   ts tutorial  a file of the reader's project; also `tsx`, `js`, `jsonc` and `html`
