@@ -15,12 +15,12 @@ import { backoffMs } from '../base/backoff.ts'
 import { Budget } from '../base/budget.ts'
 import type { PeerId } from '../base/ids.ts'
 import type { Clock, Endpoint, Introduction, Transport } from '../platform.ts'
+import type { Announcer } from './announcer.ts'
 import { type AttemptKind, LinkAttempt, type Way } from './attempt.ts'
 import { type Signal, type SignalIntroduction, signalToBytes } from './introduction.ts'
 import type { Link } from './link.ts'
 import { endpointBytesMin } from './outbox.ts'
 import type { Acceptance, KeyedPipe, Pipes } from './paths/pipes.ts'
-import type { Presence } from './presence.ts'
 import type { Remote, Remotes } from './remotes.ts'
 import type { MeshTiming } from './types.ts'
 
@@ -53,7 +53,7 @@ export interface DialerOptions {
   readonly clock: Clock
   readonly timing: MeshTiming
   readonly transport: Transport
-  readonly presence: Presence
+  readonly announcer: Announcer
   readonly pipes: Pipes
   readonly remotes: Remotes
   /** Uniform in [0, 1). */
@@ -103,14 +103,14 @@ export class Dialer {
   /** A new pipe to the peer; undefined if no server offers one now. */
   openPipe(remote: Remote): KeyedPipe | undefined {
     const ways = this.pipeWays(remote)
-    return ways.length === 0 ? undefined : this.options.presence.openPipe(ways[0]!, remote.id)
+    return ways.length === 0 ? undefined : this.options.announcer.openPipe(ways[0]!, remote.id)
   }
 
   /** Notes that the peer was heard. Undefined: what it says is to be ignored. */
   private hear(way: Way, from: PeerId, isLeaving: boolean): Remote | undefined {
-    const { remotes, presence, clock, timing } = this.options
+    const { remotes, announcer, clock, timing } = this.options
     const now = clock.now()
-    const isPublic = presence.isPublic(way)
+    const isPublic = announcer.isPublic(way)
     const known = remotes.get(from)
     if (isPublic && known !== undefined && now - known.metMs <= timing.presenceMsMax) return undefined
     if (!isPublic && typeof way === 'number' && known !== undefined) this.forgetStrangers(known)
@@ -133,15 +133,15 @@ export class Dialer {
 
   /** The rendezvous that offer a pipe to the peer, the one with its latest signal first. */
   private pipeWays(remote: Remote): readonly number[] {
-    const { presence } = this.options
-    const ways = remote.ways(way => remote.pipeWays.has(way) && presence.offersPipe(way, remote.id))
+    const { announcer } = this.options
+    const ways = remote.ways(way => remote.pipeWays.has(way) && announcer.offersPipe(way, remote.id))
     return ways.filter(way => typeof way === 'number')
   }
 
   /** The peer is heard among members, so what strangers may have said in its name is void. */
   private forgetStrangers(remote: Remote): void {
-    const { presence, remotes, clock } = this.options
-    const open = [...remote.heardMs.keys()].filter(way => presence.isPublic(way))
+    const { announcer, remotes, clock } = this.options
+    const open = [...remote.heardMs.keys()].filter(way => announcer.isPublic(way))
     if (open.length === 0) return
     for (const way of open) remote.heardMs.delete(way)
     if (remote.link !== undefined || remote.adopted !== undefined) return
@@ -151,12 +151,12 @@ export class Dialer {
 
   /** The link closed, and the other side did not say why. */
   onLost(remote: Remote): void {
-    const { presence } = this.options
+    const { announcer } = this.options
     if (this.dials(remote)) return
     // The other side has to dial, and may not notice for seconds that the link is dead.
-    const signal: Signal = { ...presence.here(false), unlinked: true }
-    for (const way of remote.ways(open => presence.isOpen(open)))
-      if (typeof way === 'number' && presence.send(way, remote.id, signal)) return
+    const signal: Signal = { ...announcer.here(false), unlinked: true }
+    for (const way of remote.ways(open => announcer.isOpen(open)))
+      if (typeof way === 'number' && announcer.send(way, remote.id, signal)) return
   }
 
   /** Anyone can send this signal in the peer's name, so the link decides. */
@@ -180,14 +180,14 @@ export class Dialer {
 
   /** Dials if this peer has to, and the time has come. */
   consider(remote: Remote): void {
-    const { clock, timing, presence, isQuiet } = this.options
+    const { clock, timing, announcer, isQuiet } = this.options
     if (isQuiet() || !this.dials(remote)) return
     const { attempt, link } = remote
     if (attempt !== undefined && (attempt.link === undefined || attempt.link !== link)) return
     const now = clock.now()
     if (link !== undefined && !isStale(remote) && now < remote.doubtedUntilMs) return
     if (now < remote.retryAtMs || !remote.isAnnounced(now, timing)) return
-    const ways = remote.ways(way => presence.isOpen(way))
+    const ways = remote.ways(way => announcer.isOpen(way))
     const offered = this.pipeWays(remote)
     const piped = this.startsByPipe(remote) ? offered : []
     if (ways.length + piped.length === 0 || !this.mayBegin(remote)) return
@@ -195,7 +195,7 @@ export class Dialer {
     const way = piped[remote.failures % piped.length]
     // Between attempts over pipes, the direct ones still take their ways in turn.
     const turn = offered.length > 0 ? Math.floor(remote.failures / (pipeFailuresMax + 1)) : remote.failures
-    const pipe = way === undefined ? undefined : presence.openPipe(way, remote.id)
+    const pipe = way === undefined ? undefined : announcer.openPipe(way, remote.id)
     if (pipe === undefined) return this.connect(remote, ++this.sessions, ways[turn % ways.length])
     const prepared = this.options.prepareLink(remote)
     this.begin(remote, 'pipe', 0, way, prepared).pipe(events =>
@@ -206,7 +206,7 @@ export class Dialer {
   private startsByPipe(remote: Remote): boolean {
     return (
       remote.pipeFailures < pipeFailuresMax &&
-      ![...remote.heardMs.keys()].some(way => this.options.presence.isLocal(way))
+      ![...remote.heardMs.keys()].some(way => this.options.announcer.isLocal(way))
     )
   }
 
@@ -247,7 +247,7 @@ export class Dialer {
     if (attempt !== undefined && attempt.link === undefined) {
       const limitMs = attempt.answered ? timing.connectMsMax : timing.answerMsMax
       if (now - attempt.startedMs >= limitMs) {
-        if (!attempt.answered) this.options.presence.probe()
+        if (!attempt.answered) this.options.announcer.probe()
         this.onFailed(remote, attempt, 'timed out')
       }
     }
@@ -280,12 +280,12 @@ export class Dialer {
   }
 
   private reply(remote: Remote, way: number): void {
-    const { clock, presence } = this.options
+    const { clock, announcer } = this.options
     const now = clock.now()
     const settled = remote.link !== undefined && !isStale(remote)
     if (settled || now - remote.repliedMs < replyEveryMs) return
     remote.repliedMs = now
-    presence.send(way, remote.id, presence.here(true))
+    announcer.send(way, remote.id, announcer.here(true))
   }
 
   /** The peer restarted, or a signal claims so. Attempts to reach its former instance are void. */
@@ -358,13 +358,13 @@ export class Dialer {
   }
 
   private introduce(remote: Remote, attempt: LinkAttempt, number: number, payload: Introduction): void {
-    const { instance, presence, isQuiet } = this.options
+    const { instance, announcer, isQuiet } = this.options
     // The application exchanges the introductions of an adopted connection.
     if (attempt.kind === 'adopted' || isQuiet()) return
     remote.trials.direct.see('own', payload)
     const { session } = attempt
     const signal: Signal = { type: 'intro', instance, instanceFor: remote.instance, session, number, payload }
-    const ways = remote.ways(way => presence.isOpen(way))
+    const ways = remote.ways(way => announcer.isOpen(way))
     for (const way of attempt.way === undefined ? ways : [attempt.way, ...ways]) {
       if (!this.carry(way, remote.id, signal)) continue
       attempt.way = way
@@ -373,8 +373,8 @@ export class Dialer {
   }
 
   private carry(way: Way, to: PeerId, signal: Signal): boolean {
-    const { presence, remotes, self } = this.options
-    if (typeof way === 'number') return presence.send(way, to, signal)
+    const { announcer, remotes, self } = this.options
+    if (typeof way === 'number') return announcer.send(way, to, signal)
     const link = remotes.get(way)?.link
     const bytes = link?.isLinked === true ? signalToBytes(signal) : undefined
     if (link === undefined || bytes === undefined) return false

@@ -29,6 +29,7 @@ import type { PeerId } from '../base/ids.ts'
 import { BelowLevelError } from '../base/levels.ts'
 import { randomBytes } from '../base/random.ts'
 import type { Cancel, Lane } from '../platform.ts'
+import { Announcer } from './announcer.ts'
 import { challengeMs, Dialer, type PreparedLink } from './dialer.ts'
 import { FrameWriter, instanceBytes, nonceBytes } from './frame.ts'
 import { Handshake, protocolVersion, protocolVersionMin } from './handshake.ts'
@@ -36,7 +37,6 @@ import { signalFromBytes } from './introduction.ts'
 import { Link, type LinkHost } from './link.ts'
 import type { Traffic } from './outbox.ts'
 import { Pipes } from './paths/pipes.ts'
-import { Presence } from './presence.ts'
 import { type Remote, Remotes } from './remotes.ts'
 import { type RoomForm, roomForms } from './room-key.ts'
 import type {
@@ -87,7 +87,7 @@ class RunningMesh implements Mesh, LinkHost {
   private readonly self: PeerId
   private readonly instance: string
   private readonly room: readonly RoomForm[]
-  private readonly presence: Presence
+  private readonly announcer: Announcer
   private readonly remotes = new Remotes()
   private readonly pipes: Pipes
   private readonly dialer: Dialer
@@ -113,7 +113,7 @@ class RunningMesh implements Mesh, LinkHost {
     this.versionMin = options.versionMin ?? protocolVersionMin
     this.instance = hexEncode(randomBytes(platform.random, instanceBytes))
     this.room = roomForms(room, secret)
-    this.presence = new Presence({
+    this.announcer = new Announcer({
       clock: this.clock,
       unit: () => this.unit(),
       room,
@@ -135,7 +135,7 @@ class RunningMesh implements Mesh, LinkHost {
         const remote = this.remotes.get(peer)
         return remote && this.dialer.openPipe(remote)?.pipe
       },
-      onSilent: () => this.presence.probe(),
+      onSilent: () => this.announcer.probe(),
       onMoved: peer => {
         if (!this.closed) events.onMoved?.(peer)
       },
@@ -146,7 +146,7 @@ class RunningMesh implements Mesh, LinkHost {
       clock: this.clock,
       timing: this.timing,
       transport: platform.transport,
-      presence: this.presence,
+      announcer: this.announcer,
       pipes: this.pipes,
       remotes: this.remotes,
       unit: () => this.unit(),
@@ -158,7 +158,7 @@ class RunningMesh implements Mesh, LinkHost {
     })
     // Later, because no event may come before the owner holds the mesh.
     this.clock.soon(() => {
-      if (!this.closed) this.presence.start(rendezvous)
+      if (!this.closed) this.announcer.start(rendezvous)
     })
     this.tickIn(tickEveryMs)
   }
@@ -246,7 +246,7 @@ class RunningMesh implements Mesh, LinkHost {
   }
 
   reachable(): boolean {
-    return this.options.rendezvous.length === 0 || this.presence.hasOpened
+    return this.options.rendezvous.length === 0 || this.announcer.hasOpened
   }
 
   advertise(advert: Advert): void {
@@ -254,7 +254,7 @@ class RunningMesh implements Mesh, LinkHost {
     this.advert = advert
     for (const { link } of this.remotes.linked()) link!.advertise()
     // A newcomer without a link to this peer may be about to found the room.
-    if (isNews && this.heard().some(({ standing }) => standing === 'newcomer')) this.presence.announce()
+    if (isNews && this.heard().some(({ standing }) => standing === 'newcomer')) this.announcer.announce()
   }
 
   require(version: number): void {
@@ -283,7 +283,7 @@ class RunningMesh implements Mesh, LinkHost {
       if (this.closed || this.cut) return
       for (const { link } of this.remotes.linked()) link!.reintroduce()
       this.dialer.startAfresh()
-      this.presence.announce()
+      this.announcer.announce()
     })
   }
 
@@ -312,7 +312,7 @@ class RunningMesh implements Mesh, LinkHost {
     }
     // After the links, whose farewell may travel through a server.
     this.pipes.close()
-    this.presence.close()
+    this.announcer.close()
     this.remotes.clear()
     this.dirty.clear()
   }
@@ -364,7 +364,7 @@ class RunningMesh implements Mesh, LinkHost {
     this.neighboursChanged = true
     // The link may have waited for a while, in which only the former one was kept up to date.
     link.advertise()
-    this.presence.onLinked(link.peer)
+    this.announcer.onLinked(link.peer)
     this.events.onLinked(link.peer, advert)
   }
 
@@ -408,7 +408,7 @@ class RunningMesh implements Mesh, LinkHost {
     else if (remote.challenger === undefined) this.dialer.onLost(remote)
     for (const other of this.remotes.all()) other.via.delete(link.peer)
     this.neighboursChanged = true
-    this.presence.onUnlinked(link.peer, cause === 'left')
+    this.announcer.onUnlinked(link.peer, cause === 'left')
     this.events.onUnlinked(link.peer, reason, cause)
     if (!this.closed) this.succeed(remote)
   }
@@ -467,14 +467,14 @@ class RunningMesh implements Mesh, LinkHost {
 
   private tick(): void {
     this.tickIn(tickEveryMs)
-    this.presence.tick()
+    this.announcer.tick()
     for (const remote of this.remotes.all()) {
       if (this.closed) return
       this.tickRemote(remote)
     }
     if (this.neighboursChanged) this.sendNeighbours()
     if (this.pace === 'busy' || this.closed) return
-    const dueMs = Math.min(this.presence.dueMs, ...this.remotes.all().map(({ restsUntilMs }) => restsUntilMs))
+    const dueMs = Math.min(this.announcer.dueMs, ...this.remotes.all().map(({ restsUntilMs }) => restsUntilMs))
     this.tickIn(Math.min(sleepMsMax, Math.max(tickEveryMs, dueMs - this.clock.now())))
   }
 
@@ -491,9 +491,9 @@ class RunningMesh implements Mesh, LinkHost {
 
   private tickRemote(remote: Remote): void {
     const { link, attempt, adopted } = remote
-    remote.listen(tickEveryMs, way => this.presence.isOpen(way), this.timing)
+    remote.listen(tickEveryMs, way => this.announcer.isOpen(way), this.timing)
     // This device may have another address now, with which its sockets are dead, too (PACE5).
-    if (link?.quality.isOverdue === true && !this.cut) this.presence.probe()
+    if (link?.quality.isOverdue === true && !this.cut) this.announcer.probe()
     link?.tick()
     for (const one of [attempt, adopted]) if (one?.link !== link) one?.link?.tick()
     const { challenger } = remote

@@ -238,7 +238,7 @@ export interface Mesh {
   neighboursOf(peer: PeerId): ReadonlySet<PeerId>
   /** The peers without a link to which linked peers report one. */
   unreached(): readonly PeerId[]
-  /** See `Presence.hasOpened`. Also true if there is no rendezvous. */
+  /** See `Announcer.hasOpened`. Also true if there is no rendezvous. */
   reachable(): boolean
   advertise(advert: Advert): void
   /** From now on, refuses peers that only speak older protocol versions. */

@@ -17,7 +17,7 @@ export const areas = {
   drafts: 'lifetime draft offline simulation/rules apps/notes engines/shared-tabs node/members',
   encryption: 'encrypt',
   examples: 'apps/ examples manual booking',
-  guests: 'guest rules call- pipelined',
+  guests: 'guest unit/sync rules call- pipelined',
   hosts: 'host(?!ile) cell room-changes operating rules-rollback deploy key-server',
   integrations: 'bindings devtools vite node/level keyv hot-update hot-reload',
   live: 'live\\b watch bindings first-results conformance/queries',

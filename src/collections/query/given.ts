@@ -5,9 +5,9 @@ import { invalid, limitOf, shown } from '../../core-ports/options.ts'
 import { originOf } from '../../database/equal-results.ts'
 import { copyOf, isRecord } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { ourOption } from './hints.ts'
 import { columnsOf } from './order.ts'
 import type { GivenRanges } from './ranges.ts'
-import { ourOption } from './spellings.ts'
 import { assertOrFits } from './where.ts'
 
 export interface GivenQuery extends GivenRanges {

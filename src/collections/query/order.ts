@@ -12,7 +12,7 @@ import { type Fields, missing } from '../format/layout.ts'
 import { isRecord } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
-import { hasDirection } from './spellings.ts'
+import { hasDirection } from './hints.ts'
 import { type Condition, valuesOf } from './where.ts'
 
 const columnsMax = 16

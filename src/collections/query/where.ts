@@ -12,7 +12,7 @@ import { typedArrayName } from '../../core-ports/encoding/intrinsics.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { type Fields, timeOf } from '../format/layout.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
-import { ourCombinator, ourOperator } from './spellings.ts'
+import { ourCombinator, ourOperator } from './hints.ts'
 
 export interface Condition {
   test(document: Fields): boolean

@@ -23,7 +23,7 @@ const openingMsMax = 7000
 const signalsBurstMax = 4096
 const signalsPerSecondMax = 512
 
-export interface PresenceOptions {
+export interface AnnouncerOptions {
   readonly clock: Clock
   /** Uniform in [0, 1). */
   readonly unit: () => number
@@ -53,8 +53,8 @@ interface RendezvousState {
   readonly budget: Budget
 }
 
-export class Presence {
-  private readonly options: PresenceOptions
+export class Announcer {
+  private readonly options: AnnouncerOptions
   private readonly places: RendezvousState[] = []
   private readonly linked = new Set<PeerId>()
   private readonly startedMs: number
@@ -62,7 +62,7 @@ export class Presence {
   /** A room has several places on one server, which open and end together. */
   private reportedState = ''
 
-  constructor(options: PresenceOptions) {
+  constructor(options: AnnouncerOptions) {
     this.options = options
     this.startedMs = options.clock.now()
   }
