@@ -34,6 +34,8 @@ const vitest = part => ({
   command: [
     ...['vitest/vitest.mjs', 'run', '--project', part.vitest, ...part.files.map(({ path }) => `test/${path}`)],
     ...['--reporter=dot', '--reporter=json', `--reporter=${reporter}`, `--outputFile.json=${reportOf(part)}`],
+    // In a log, the colours of each dot would take twenty characters.
+    ...(process.stdout.isTTY ? [] : ['--no-color']),
   ],
   env: part.env,
   count: countVitest,

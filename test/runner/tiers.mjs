@@ -11,33 +11,38 @@ export const split = {
   simulation: {
     extended: `
       *mutations across-spaces additions adoption backup backup-* cell cell-* cluster-second comebacks
-      commit-kills crash-points damaged-* endurance full-disk groups host-kills host-timers hostile-relay
-      imports levels lives lost-* merge moving-adopters old-* prepared-spaces quiescence reach reloads
-      room-changes rules servers shared-tabs-writes slow-* snapshot-* spaces successors survivors
-      suspended tab-* tabs timers totals trace unreachable upgrades watches witness-cases witness-moves
-      witness-forgeries witness-limits traffic
-      guest-live guest-screen lifetime meeting member-forks member-traffic pipelined-writes plans screen verify-backup watch-all
-      discarded-data dropped-spaces faults members merge-waits pitfalls prepared rooms transactions`,
+      commit-kills copied-device crash-points damaged-* discarded-data draft-batches draft-records
+      dropped-spaces endurance faults forks full-disk groups guest-live guest-screen host-kills host-timers
+      hostile-relay imports level-2 levels lifetime lives lost-* meeting member-forks member-traffic members
+      merge merge-waits missing-quorum move moving-adopters old-* pipelined-writes pitfalls plans prepared
+      prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
+      rules screen servers shared-tabs shared-tabs-writes slow-* snapshot-* spaces successors survivors
+      suspended tab-* tabs three-way-merge timers totals trace traffic transactions unreachable upgrades
+      verify-backup watch-all watches witness-cases witness-forgeries witness-limits witness-moves
+      witness-released witness-round-trips`,
   },
   node: {
     extended: `
-      witness-heap bench cell cli-bench cli-host* cli-input cli-output cli-past cli-rooms cli-simulate cli-workloads
-      damage deploy event-loop full-disk guest-attack guest-memory held-states host-backup* hosted-fairness hosted-heap
-      cli-documents drafts-over-releases failing-calls host-resources member-limits new-collections
-      released-app released-board released-shop rtc-conformance witness-server hot-reload
-      log-* *memory open-cost pool-writers released-mixed released-peers released-upgrade routers/* rtc
-      rtc-adoption rtc-own-stack runtimes serve-app-errors signaling-attack threads vite writers
-      cli-serve host-rebuild operating member-histories readers released-sync released-words import-documents`,
+      *memory bench cell cli-bench cli-documents cli-host* cli-input cli-output cli-past cli-rooms cli-serve
+      cli-simulate cli-workloads damage deploy drafts-over-releases event-loop failing-calls full-disk
+      full-room-drafts guest-attack guest-memory held-states host-backup* host-rebuild host-resources
+      host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload import-documents import-order log-*
+      member-histories member-limits member-traffic members new-collections open-cost operating operators
+      pool-writers readers released-app released-board released-mixed released-peers released-queries
+      released-shop released-sync released-upgrade released-witness released-words routers/* rtc rtc-adoption
+      rtc-conformance rtc-own-stack runtimes serve-app-errors share signaling-attack storage-gone threads vite
+      witness-heap witness-server writers`,
   },
   unit: {
-    extended:
-      'collections/many database/contended-keys life/exploration storage/page-store-damage storage/shared-writer',
+    extended: `
+      collections/many database/contended-keys drafts/schema-changes life/exploration platform/store-place
+      storage/page-store-damage storage/shared-writer sync/machine`,
   },
   conformance: { extended: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
   package: { extended: 'bundlers doc-comments examples git-url image linked rule-types' },
-  browser: { basic: 'built-worker conformance hosted live offline' },
+  browser: { basic: 'built-worker conformance live offline' },
   demo: { basic: 'demo-bank' },
-  chromium: { basic: 'blobs members tabs' },
+  chromium: { basic: 'blobs tabs' },
   'apps-chromium': { basic: 'booking' },
   firefox: { basic: '' },
   webkit: { basic: '' },
