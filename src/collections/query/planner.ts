@@ -199,7 +199,7 @@ function soughtIn(where: unknown, field: string): Sought | undefined {
   if (eq !== undefined) return { values: [eq], isExact: all.length === 1 }
   if (anyOf !== undefined) return { values: Array.from(anyOf as unknown[]), isExact: all.length === 1 }
   // Half of a surrogate pair compares differently in UTF-8.
-  const used = all.filter(name => name !== 'not' && !hasSurrogates(given[name]))
+  const used = boundNames.filter(name => all.includes(name) && !hasSurrogates(given[name]))
   if (used.length === 0) return undefined
   const type = typeOf(given[used[0]!])!
   const whole = used.every(name => typeOf(given[name]) === type) ? wholeTypes[type] : undefined
