@@ -21,6 +21,7 @@ type Show = (elements: string, host?: Host) => Promise<void>
 async function withShop(visit: (host: Host, token: string) => Promise<void>): Promise<void> {
   const rules = defineRules({
     version: 1,
+    members: { write: 'deny' },
     access: async (who, read) => ((await read.get(['role', who.id])) ? 'member' : false),
   })
   const host = await createHost({ dir: test.info().outputPath('rooms'), key: generateSecret(), rules })
@@ -84,7 +85,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       const ada = `<Shop userId="ada" getToken={async () => '${token}'} />`
       await show(`${ada}<Shop userId="bob" getToken={async () => 'wrong'} />`, host)
       await expect(page.locator('p').first()).toHaveText('Welcome')
-      await expect(page.getByRole('alert')).toContainText('sign in again')
+      await expect(page.getByRole('alert')).toContainText('your sign-in was not accepted')
     }),
 
   permissions: (page, show) =>
