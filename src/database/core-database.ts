@@ -155,7 +155,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   /** @throws As `mutate`. */
   get drafts(): DatabaseDrafts {
     if (this.ownDrafts !== undefined) return this.ownDrafts
-    throw invalid('this database was opened without mutators: open({ name, mutators }), or pass offline: true')
+    throw invalid('drafts are turned off: pass offline: true, or mutators, to openDatabase')
   }
 
   /** @throws As `mutate`. */

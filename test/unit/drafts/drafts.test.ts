@@ -280,7 +280,7 @@ describe('db.mutate', () => {
     // @ts-expect-error: not a function
     await expect(open({ name: 'drafts', storage: 'memory', mutators: { put: 1 } })).rejects.toThrow('mutators.put')
     const db = await open({ name: 'drafts', storage: 'memory' })
-    expect(() => db.drafts).toThrow('without mutators')
+    expect(() => db.drafts).toThrow('pass offline: true')
     await db.close()
   })
 })
