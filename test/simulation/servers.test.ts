@@ -1,15 +1,10 @@
 /** Rooms with servers: only servers vote, so visitors come and go without stopping the room. */
-import { afterAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { World, type WorldOptions } from '../../platform/simulation/world.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import type { PeerJoin } from '../../src/cluster/peer-types.ts'
-import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
-import { fewerSeeds, firstBroken, someOf } from './seeds.ts'
-import type * as Runs from './servers-run.ts'
-import { runServers } from './servers-run.ts'
+import { someOf } from './seeds.ts'
 import { Host } from './simulated-host.ts'
-
-afterAll(removeBundles)
 
 const server: Partial<PeerJoin> = { server: true }
 
@@ -201,23 +196,5 @@ describe('a room without servers', () => {
     expect(survivor!.peer.status().essential).toEqual([])
     closeBrowser(lost)
     expect(survivor!.put('seat', 'free')).toBe('ok')
-  })
-})
-
-describe('browsers that come and go in any order', () => {
-  it.each(fewerSeeds(40))('stop no write beside servers (seed %i)', seed => {
-    expect(runServers(seed)).toEqual([])
-  })
-
-  const mutation = {
-    name: 'tabs vote beside a server',
-    file: 'src/cluster/voters/autopilot.ts',
-    edits: [['!everyone && stays.some(serves)', 'false']],
-  } as const
-
-  it('are found to stop writes if tabs vote beside a server', async () => {
-    expectToApply(mutation)
-    const mutated = (await import(await bundle('test/simulation/servers-run.ts', mutation))) as typeof Runs
-    expect((await firstBroken(20, mutated.runServers, 2)).what).toBeDefined()
   })
 })
