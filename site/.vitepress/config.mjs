@@ -33,8 +33,7 @@ export default defineConfig({
         `<code v-pre>${markdown.utils.escapeHtml(tokens[at].content)}</code>`
     },
   },
-  // On a phone a table scrolls sideways, and its cells would have one word a line.
-  head: [['style', {}, '@media (max-width: 640px) { .vp-doc td + td { min-width: 12em } }']],
+  head: [['style', {}, readFileSync(join(repository, 'site/.vitepress/style.css'), 'utf8')]],
   vite: { build: { chunkSizeWarningLimit: 2048 } },
   themeConfig: {
     nav: [
