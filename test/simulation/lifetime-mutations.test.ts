@@ -71,6 +71,20 @@ const breaches: readonly Breach[] = [
   },
   {
     promise: 'Screen',
+    fault: 'a sort gives all its fields one direction',
+    needs: ['queries'],
+    file: 'src/collections/query/order.ts',
+    edits: [['part : part.map(not)', 'part : part']],
+  },
+  {
+    promise: 'Screen',
+    fault: 'a write by query changes only its first match',
+    needs: ['queries'],
+    file: 'src/collections/write/by-query/query-write.ts',
+    edits: [['return matches < limit', 'return false']],
+  },
+  {
+    promise: 'Screen',
     fault: 'a peer shows commits before it has stored their index',
     needs: ['link', 'reload'],
     file: 'src/raft-group/group-log.ts',

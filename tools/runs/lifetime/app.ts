@@ -7,8 +7,10 @@ import type { SeededRandom } from '../../../src/base/random.ts'
 import type { CollectionDefinitions } from '../../../src/index.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
+import { type Note, wrongResults } from './oracle/queries.ts'
 import type { Trait } from './plan.ts'
 import { like, postId, postsCollection, untag, valuesOfPost } from './post.ts'
+import { byQuery, drawSelection, liveQueries, type QueryWrite, writeByQuery } from './queries.ts'
 import {
   type Column,
   changes,
@@ -55,6 +57,7 @@ const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =
 
 export const mutators = {
   stock,
+  byQuery,
   async book(tx: Transaction, { seat, edit }: { seat: string; edit: number }) {
     if ((await tx.get(['register', seat])) !== undefined) throw new Error('this seat is taken')
     tx.put(['register', seat], edit)
@@ -116,6 +119,7 @@ export function manyNotes(release: Release, random: SeededRandom, edit: number):
 
 export function drawEdit(typist: Typist, edit: number): Typed {
   const { release, random, ids, tags, traits } = typist
+  if (traits.includes('queries') && ids.length > 0 && random.chance(0.2)) return drawQueryWrite(typist, edit)
   if (tags !== undefined && random.chance(0.4)) return drawPostEdit(random, tags, edit)
   if (hasItems(traits) && random.chance(0.5)) return drawItemEdit(typist, edit)
   const id = ids.length === 0 ? undefined : random.pick(random.chance(0.7) ? ids.slice(0, 2) : ids)
@@ -128,9 +132,12 @@ export function drawEdit(typist: Typist, edit: number): Typed {
   if (kind === 'insert' || id === undefined) return wholeNote('insert', release, edit)
   if (kind !== 'whole') return update(typist, edit, id)
   if (isShared(id)) return wholeNote('put', release, edit, id)
+  return { text: `delete ${id}`, writes: deletionOf(id), run: db => db.draft.notes.delete(id) }
+}
+
+function deletionOf(id: string): Values {
   const registers = columnsOf(changes).flatMap(column => column.registers)
-  const writes = Object.fromEntries(registers.map(register => [`${id}.${register}`, undefined]))
-  return { text: `delete ${id}`, writes, run: db => db.draft.notes.delete(id) }
+  return Object.fromEntries(registers.map(register => [`${id}.${register}`, undefined]))
 }
 
 const isShared = (id: string): boolean => sharedNotes.some(one => one === id)
@@ -163,6 +170,20 @@ export function attachPhoto(release: Release, id: string, edit: number, bytes: n
     text: `draft of a photo in ${id}`,
     writes: valuesOf(columns, id, change),
     run: db => db.draft.notes.update(id, change),
+  }
+}
+
+/** It updates only shared notes. Another note may be gone, and no refusal would say so. */
+function drawQueryWrite({ random, ids: shown }: Typist, edit: number): Typed {
+  const isUpdate = isShared(random.pick(shown))
+  const ids = random.shuffle(shown.filter(id => isShared(id) === isUpdate)).slice(0, random.pick([1, 2]))
+  const write: QueryWrite = { edit, call: isUpdate ? 'updateMany' : 'deleteMany', ids, by: drawSelection(random) }
+  // Batches could commit two notes apart, but a page must show all of an edit or nothing.
+  const way = random.pick(['draft', 'draft', 'atomic', ids.length === 1 ? 'batched' : 'atomic'])
+  return {
+    text: `${way} ${write.call} of ${ids.join(', ')} by ${write.by}`,
+    writes: Object.assign({}, ...ids.map(id => (isUpdate ? { [`${id}.amount`]: edit } : deletionOf(id)))),
+    run: db => (way === 'draft' ? db.mutate.byQuery(write) : writeByQuery(db, write, { atomic: way === 'atomic' })),
   }
 }
 
@@ -249,6 +270,7 @@ export class View {
       ...(release.includes('adds a collection') && { labels: labels.live() }),
       ...(hasItems(traits) && { items: db.collections.items.live(openItems) }),
       ...(traits.includes('operators') && { posts: db.collections.posts.live() }),
+      ...(traits.includes('queries') && liveQueries(db)),
     }
   }
 
@@ -275,9 +297,7 @@ export class View {
     return undefined
   }
 
-  /**
-   * An index or total that contradicts the notes appears as a register that no edit has written.
-   */
+  /** A result that contradicts the notes appears as a register that no edit has written. */
   get values(): Values {
     const { notes, sorted, amounts, count, labels, rows } = this.results
     const values = registersOf(this.columns, notes.current!, labels?.current ?? [], rows.current!)
@@ -286,6 +306,10 @@ export class View {
     if (`${amountsIn(sorted)}` !== `${wanted}`) values['entries of a wrong index'] = sorted.current!.length
     if (amounts.current !== wanted.reduce((a, b) => a + b, 0)) values['a wrong sum'] = amounts.current!
     if (count !== undefined && count.current !== wanted.length) values['a wrong count'] = count.current!
+    if ('paged' in this.results) {
+      const wrong = wrongResults(notes.current as readonly (Fields & Note)[], name => this.results[name]!.current!)
+      Object.assign(values, wrong)
+    }
     return { ...values, ...valuesOfPost(this.results.posts?.current) }
   }
 }

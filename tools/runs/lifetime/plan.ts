@@ -107,6 +107,7 @@ const traitShares = {
   'shared devices': 0.25,
   'a slow login': 0.25,
   operators: 0.3,
+  queries: 0.3,
 }
 
 export type Trait = keyof typeof traitShares
@@ -152,6 +153,9 @@ const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
 /** Each is drawn from a random stream of its own, and happens once at most. */
 const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells']
 
+/** Each is drawn from a random stream of its own. */
+const addedTraits: readonly Trait[] = ['operators', 'queries']
+
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
   const drawn = random.pick(setups.flatMap(one => Array<Setup>(shares[one]).fill(one)))
@@ -162,7 +166,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const common = possible.filter(kind => everyday.includes(kind) && random.chance(0.6))
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
-  const streamOf = (trait: Trait) => (trait === 'operators' ? seededRandom(`${trait} ${seed}`) : random)
+  const streamOf = (trait: Trait) => (addedTraits.includes(trait) ? seededRandom(`${trait} ${seed}`) : random)
   const app = traits.filter(trait => streamOf(trait).chance(traitShares[trait]))
   if (app.includes('shared devices') && possible.includes('other-user')) chosen.push('other-user')
   // The third device may bring data of its own, which only a member can merge.

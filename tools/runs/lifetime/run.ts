@@ -28,6 +28,7 @@ import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { postId } from './post.ts'
+import { checkQueries } from './queries.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
 import { Server } from './server.ts'
 import { Witness } from './witness.ts'
@@ -315,10 +316,12 @@ class Life {
     const read = async (db: AppDatabase) => ({
       ...(await readRoom(db, context.newest)),
       ...(await readItems(db, context.traits)),
+      wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
     })
-    const { values, shipped, unshipped, items, stocked } = await (server?.use(read) ??
+    const { values, shipped, unshipped, items, stocked, wrong } = await (server?.use(read) ??
       context.within(60_000, read(devices[0]!.db!)))
-    context.history.end = { room: values, items, stocked, screens: this.pages.map(({ screen }) => screen!) }
+    const room = { ...values, ...wrong }
+    context.history.end = { room, items, stocked, screens: this.pages.map(({ screen }) => screen!) }
     // A job that was scheduled by a fast clock is not due yet.
     if ('wrong-clock' in faults || 'host-clock-jump' in faults) return []
     const { edits, losses, lostTimers } = context.history
