@@ -29,9 +29,12 @@ export class Change {
   /** Its keys in the index of a query. */
   keysIn(plan: QueryPlan): readonly Uint8Array[] {
     const { index } = plan
+    if (this.document === undefined) return []
+    // The plan may be from before the collection got another number, as a drafted one can.
+    if (index === undefined) return [this.key]
     let keys = this.keys.get(index)
     if (keys === undefined) {
-      keys = this.document === undefined ? [] : plan.keysOf(this.document, this.key.subarray(prefixBytes))
+      keys = plan.keysOf(this.document, this.key.subarray(prefixBytes))
       this.keys.set(index, keys)
     }
     return keys
