@@ -11,7 +11,7 @@ import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { resolved } from '../schema/operators.ts'
+import { applied, resolved } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
@@ -113,8 +113,8 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
     }
   }
   if (base !== undefined) await assertKept(withoutUndefined(ofNames(base)))
+  await assertKept(applied(definition, current, ofNames(fields)))
   const values = await carriedOut(resolved(definition, current, ofNames(fields)))
-  await assertKept(values)
   return { ...old, fields: { ...fields, ...values }, base: base && withoutUndefined({ ...base, ...ofNames(current) }) }
 }
 

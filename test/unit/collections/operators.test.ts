@@ -285,5 +285,14 @@ describe('a draft', () => {
     ])('is refused if its field is %s', async (_, migrate) => {
       await expect(over(migrate)).rejects.toMatchObject(refused(/the migration changes/))
     })
+
+    it('names the migration also if the document lacks the renamed field', async () => {
+      const renamed = z.object({ id: z.string(), count: z.number().optional() })
+      const migrate = ({ likes, ...row }: Row) => ({ ...row, count: likes })
+      const draft = { ...stored(loose, { likes: increment(1) }), base: known }
+      await expect(run(renamed, { version: 2, migrate }, draft, { id: 'a' })).rejects.toMatchObject(
+        refused(/the migration changes "likes"/),
+      )
+    })
   })
 })
