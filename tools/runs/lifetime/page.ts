@@ -61,6 +61,13 @@ export class Page {
     return this.strayEdits !== undefined
   }
 
+  /** What its user types now gets into the room by a merge. */
+  get isApart(): boolean {
+    // A newcomer commits to its own data until it has found its room.
+    const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
+    return this.device.isApart || isLooking
+  }
+
   get waiting(): Draft[] {
     return this.db?.drafts.current?.filter(({ state }) => state !== 'refused') ?? []
   }
@@ -97,12 +104,10 @@ export class Page {
       return context.tell(`${name} cannot ${text}: ${said(error)}`)
     }
     context.tell(`${name} makes edit ${number}: ${text}`)
-    // A newcomer commits to its own data until it has found its room.
-    const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
     const edit: Edit = {
       ...{ number, text, device, user, writes, aim, release },
       queue: 'kept' in made && !this.isOfAnotherUser ? queue : `write ${number}`,
-      isApart: this.device.isApart || isLooking,
+      isApart: this.isApart,
       madeMs: context.nowMs,
       exposedMs: this.device.isCutOff ? Number.POSITIVE_INFINITY : context.nowMs,
       excuses: new Set(excuse === undefined ? [] : [excuse]),

@@ -19,7 +19,7 @@ export async function type(scene: Scene): Promise<void> {
     if (photoBytes > 20_000) context.largePhotosSinceMs = Math.min(context.largePhotosSinceMs, context.nowMs)
     // A merge reports a conflict for anything else that two sides have written.
     page.type((edit, { ids, items, tags }) =>
-      device.isApart
+      page.isApart
         ? wholeNote('insert', release, edit)
         : drawEdit({ release, random, ids, items, tags, traits: context.traits, photoBytes }, edit),
     )
@@ -59,7 +59,8 @@ export const appEvents = {
   type,
   paste(scene) {
     const page = pageOf(scene)
-    if (!scene.device.isApart) page?.type(edit => manyNotes(page.viewer.release, scene.random, edit))
+    if (page === undefined || page.isApart) return
+    page.type(edit => manyNotes(page.viewer.release, scene.random, edit))
   },
   withdraw(scene) {
     const page = pageOf(scene)

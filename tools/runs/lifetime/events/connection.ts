@@ -30,7 +30,7 @@ const spells = { photoBytes: 600_000, bytesPerMs: 100, ms: 4500, max: 6 } as con
 async function shortSpells(scene: Scene): Promise<void> {
   const { context, device, devices, random } = scene
   const [page] = device.pages
-  if (page?.state.type !== 'open' || device.state !== 'free' || device.isApart) return
+  if (page?.state.type !== 'open' || device.state !== 'free' || page.isApart) return
   // As with all edits, the user has the note on the screen.
   const id = random.pick(sharedNotes)
   if (!page.state.view.ids.includes(id)) return
