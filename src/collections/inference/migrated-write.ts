@@ -29,7 +29,7 @@ import {
   varied,
 } from './probes.ts'
 import { upgraded } from './revision.ts'
-import { assertDetermined, completed, undetermined } from './without-base.ts'
+import { assertDerivedInSource, assertDetermined, completed, undetermined } from './without-base.ts'
 
 export interface OldWrite {
   readonly write: 'put' | 'update'
@@ -290,6 +290,7 @@ async function assertEffect(merging: Merging, routes: readonly Route[], document
   const explained = [...written, [probes.definition.key]]
   if (old.write === 'update' && old.base === undefined) {
     if (lost.length > 0) throw probes.refusal(undetermined)
+    for (const { name, derived } of routes) assertDerivedInSource(probes, name, derived.filter(isKept))
     explained.push(...(await assertDetermined(probes, after, change, current, written, isKept)))
   }
   const edited = lost.find(({ name }) => before !== undefined && !isSame(change[name], fieldOf(old.base, name)))

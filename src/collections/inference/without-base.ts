@@ -58,13 +58,27 @@ export async function assertDetermined(
       throw probes.refusal(undetermined)
   }
   // Reads from a copy of the input cannot be observed, so each word of the source may be a field.
-  const words = (probes.source.match(/[\w$]+/g) ?? []).filter(word => !(word in sample.input || word in sample.steady))
+  const words = wordsOf(probes.source).filter(word => !(word in sample.input || word in sample.steady))
   for (const value of ['1', ...probes.literals]) {
     const { places } = await probes.effectOf(sample, Object.fromEntries(words.map(word => [word, value])))
     if (reaches(places)) throw probes.refusal(undetermined)
   }
   return explained
 }
+
+/**
+ * Checks that the source of `migrate` names a field, and the places that are derived from it.
+ * Otherwise another function derives them. It may read lost fields from a copy of the input, and no
+ * probe can learn their names.
+ * @throws VALIDATION
+ */
+export function assertDerivedInSource(probes: Probes, name: string, derived: readonly Place[]): void {
+  const words = new Set(wordsOf(probes.source))
+  const needed = derived.flatMap(([field]) => wordsOf(`${name} ${field}`))
+  if (needed.some(word => !words.has(word))) throw probes.refusal(undetermined)
+}
+
+const wordsOf = (text: string): string[] => text.match(/[\w$]+/g) ?? []
 
 async function isRead(probes: Probes, input: Fields, name: string): Promise<boolean> {
   const { [name]: _, ...others } = input

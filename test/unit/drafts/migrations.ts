@@ -81,6 +81,9 @@ const drop = {
   withoutBase: 'refused' as const,
 }
 
+/** The step reads from a copy of the document, and is not in the source of `migrate`. */
+const asSecondStep = (step: (old: Old) => Row) => (old: Old) => step({ ...old, count: old.price })
+
 export const migrations: Record<string, Migration> = {
   'a rename': { ...rename, change: { name: 'b' }, other: { title: 'c' }, effect: { title: 'b' } },
   'a rename, with the value of the base': {
@@ -154,6 +157,24 @@ export const migrations: Record<string, Migration> = {
       const second = from < 2 ? { ...old, count: old.price } : old
       return { ...second, cents: second.unit === 'cent' ? second.count : second.count * 100 }
     },
+  },
+  'a join in a second function': {
+    ...join,
+    migrate: asSecondStep(({ first, last, ...rest }) => ({ ...rest, name: `${first} ${last}` })),
+    stored: { ...join.stored, price: 1 },
+    fields: 'name price',
+    effect: { name: 'C B' },
+  },
+  'a conversion by a unit in a second function': {
+    ...unit,
+    migrate: asSecondStep(old => ({ ...old, cents: old.unit === 'cent' ? old.count : old.count * 100 })),
+  },
+  'a rename in a second function': {
+    stored: { price: 5 },
+    change: { price: 6 },
+    fields: 'total',
+    migrate: asSecondStep(old => ({ ...old, total: old.count })),
+    effect: { total: 6 },
   },
   'a product with a field that stays': {
     stored: { price: 2, count: 3 },
