@@ -16,8 +16,8 @@
  * Invariants
  * - A single change is atomic. A batch is a sequence of changes. It first touches and pins the
  *   pages that it will need; only if those do not fit into the pool can it meet a miss between its
- *   changes. `midway` is then true until the batch ends: the tree is valid, but readers that must
- *   not see half a batch wait, or read a snapshot taken before it.
+ *   changes. It can also meet one after them, when it frees long values. `midway` is then true
+ *   until the batch ends: the tree is valid, but readers wait, or read a snapshot taken before it.
  * - Leaves are linked both ways; all leaves have the same depth; `get` returns a copy.
  *
  * Caveats: a scan restarts after each miss, so the leaves that one operation visits should fit into
@@ -73,7 +73,7 @@ export interface TreeBatch {
    * @throws PageMiss: load the page and call again.
    */
   run(): BatchDelta
-  /** True while some changes are in the tree and some are not. */
+  /** True from the first change until `run` returns. */
   readonly midway: boolean
   /**
    * Releases pins after an error; changes already made stay in the tree. Not needed after `run` has
@@ -234,7 +234,7 @@ class Batch implements TreeBatch {
   private together: TogetherWriter | undefined
   /** Other threads have made some of the changes. */
   private begun = false
-  private isEndSignalled = false
+  private hasEnded = false
   private readonly pins = new Set<number>()
   private memo: ReadMemo | undefined
   private touched = 0
@@ -261,7 +261,7 @@ class Batch implements TreeBatch {
   }
 
   get midway(): boolean {
-    return this.begun ? !this.isEndSignalled : this.at > 0 && this.at < this.changes.length
+    return (this.begun || this.at > 0) && !this.hasEnded
   }
 
   run(): BatchDelta {
@@ -274,9 +274,10 @@ class Batch implements TreeBatch {
       if (pool.waits && changes.length > 1) this.touch()
       while (this.at < changes.length)
         if (this.newInRow < newKeysBeforeRun || !this.insertRun()) this.apply(changes[this.at]!)
-      if (!this.isEndSignalled) pool.signals?.endChange(core.root, this.applied)
-      this.isEndSignalled = true
+      // This may wait for a page, too. Until then, the new rows would be read as the old version.
       core.freeUnlinked()
+      pool.signals?.endChange(core.root, this.applied)
+      this.hasEnded = true
     } catch (error) {
       if (error !== pool.miss) this.abandon()
       else if (this.memo === undefined) {

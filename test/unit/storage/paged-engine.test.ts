@@ -441,6 +441,36 @@ describe('paged engine', () => {
     }
   })
 
+  it.each([
+    ['replaces', Uint8Array.of(1)],
+    ['deletes', undefined],
+  ])('no reader sees an update before its index, if it %s a long value that is not in the cache', (_, value) => {
+    const world = new World({ seed: 1, later: true, cachePages: 32, keySpace: 1 })
+    const { engine } = world
+    const write = (change: Change, between?: () => void) =>
+      world.wait(
+        done => engine.update(() => ({ changes: [change], result: 0 }), index(engine.applied + 1), done),
+        between,
+      )
+    const [key, other] = [Uint8Array.of(0x10, 1), Uint8Array.of(0x10, 2)]
+    write({ key, value: new Uint8Array(200_000) })
+    write({ key: other, value: new Uint8Array(200_000) })
+    const seen = new Set<string>()
+    const look = (state: { readonly applied: number }) => (view: View) =>
+      seen.add(`${view.get(key)?.length} at ${state.applied}`)
+    const snapshots: EngineSnapshot[] = []
+    write({ key, value }, () => {
+      if (engine.applied === 3) return
+      engine.peek(look(engine))
+      engine.read(look(engine), () => {})
+      engine.snapshot(taken => taken.ok && snapshots.push(taken.value))
+    })
+    expect(snapshots.length).toBeGreaterThan(0)
+    for (const snapshot of snapshots) world.wait(done => snapshot.read(look(snapshot), done))
+    seen.delete('200000 at 2')
+    expect([...seen]).toEqual([`${value?.length} at 3`])
+  })
+
   it('an update that is running during a reset fails with CLOSED and leaves no trace', () => {
     const world = new World({ seed: 3, later: true, cachePages: 64, keySpace: 300 })
     for (let i = 0; i < 60; i++) world.update()
