@@ -60,7 +60,7 @@ export interface GroupHost {
     WitnessClient,
     'send' | 'admits' | 'arrivalsFrom' | 'refusalOf' | 'deliveredFragments' | 'packs' | 'freeBytes' | 'standing'
   >
-  readonly store: Pick<Store, 'directory' | 'wal' | 'generation'>
+  readonly store: Pick<Store, 'directory' | 'wal' | 'generation' | 'superblock'>
   readonly limits: RaftLimits
   readonly commitBudget?: CommitBudget | undefined
   readonly checkpoints: Checkpoints
@@ -154,7 +154,7 @@ export class Group {
     this.floor = floor
     this.host = host
     this.engine = engine
-    this.hadOtherData = host.store.generation > 1
+    this.hadOtherData = host.store.generation > 1 && !host.store.superblock.countsAsNew
     const { platform, clientClock, self, links } = host
     const { clock, random } = platform
     this.leaderSeenMs = clock.now()
@@ -207,6 +207,10 @@ export class Group {
   /** The store holds a user key of this group, or once did. */
   get hasData(): boolean {
     return this.hadData
+  }
+
+  get neverHadData(): boolean {
+    return !this.hadData && !this.hadOtherData
   }
 
   /** It never dissolves into another cluster: its witness would keep the old one alive. */

@@ -295,6 +295,10 @@ export class Peer {
     return { ...summary, ...counts(this.group, this.spaces, this.directory, this.links, summary.raft) }
   }
 
+  get neverHadData(): boolean {
+    return this.groups.every(group => group.neverHadData)
+  }
+
   /** For the peer that replaces this one. */
   get acknowledged(): AcknowledgedCommits {
     return new Map(this.groups.map(of => [of.id, of.clients.undecided.acknowledgedIds]))

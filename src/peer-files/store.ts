@@ -172,6 +172,10 @@ function openNewest(
   })
 }
 
+interface FormerStore extends Pick<Store, 'generation' | 'superblock'> {
+  readonly neverHadData?: boolean
+}
+
 /**
  * Creates a store in the next pair of files, for a new peer without data that waits for admission
  * to `cluster`, or starts one of its own. The damaged pair stays; one that was set aside earlier is
@@ -181,7 +185,7 @@ function openNewest(
  */
 export function replaceDamagedStore(
   options: StoreOptions,
-  { generation: damaged, superblock: { historyBytes } }: Pick<Store, 'generation' | 'superblock'>,
+  { generation: damaged, superblock: { historyBytes }, neverHadData = false }: FormerStore,
   cluster: ClusterId | undefined,
   why: HarmonyError | undefined,
   done: Completion<Store>,
@@ -203,6 +207,8 @@ export function replaceDamagedStore(
           if (!opened.ok) return finish(opened)
           const { store: superblock } = opened.value
           superblock.historyBytes = historyBytes
+          // Damage may have hidden the data.
+          superblock.countsAsNew = neverHadData && !isReplacement
           directory.openLog(pair.log, log => {
             if (!log.ok) return finish(log)
             opening.push(log.value)
@@ -405,6 +411,8 @@ function found(
   done: Completion<Store>,
 ): void {
   const { identity, wal } = opened
+  // A cluster of its own answers reads at once, so its readers see that it is empty.
+  if (waitsFor === undefined && opened.generation > 1) opened.superblock.countsAsNew = true
   const cluster = waitsFor ?? clusterId(randomId(random))
   const birth = waitsFor === undefined ? sole(identity.id) : noMembers
   const { lsn: from } = writeBirth(wal, group0, cluster, birth)

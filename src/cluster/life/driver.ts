@@ -315,7 +315,8 @@ export class Life {
         const { into, damage } = job
         // Without damage, the next peer joins another cluster, where the old commits are unknown.
         const restart = this.restart(job, damage && peer.acknowledged, done)
-        return this.afterClosingFiles(job, () => replaceDamagedStore(storeOptions, store, into, damage, restart))
+        const former = { ...store, neverHadData: peer.neverHadData }
+        return this.afterClosingFiles(job, () => replaceDamagedStore(storeOptions, former, into, damage, restart))
       }
       case 'departing':
         return peer.depart(job.kind, () => done(undefined))

@@ -14,7 +14,8 @@
  *   24   4  page size in bytes, chosen when the file was made
  *   28   1  1: the peer closed in order and wrote nothing since; else 0
  *   29   1  1: the peer's history has forked from that of its room; releases up to 0.3 write 0
- *   30   2  zeros
+ *   30   1  1: the store has replaced another one, but counts as new; releases up to 0.4 write 0
+ *   31   1  zero
  *   32  32  seed of the peer's Ed25519 key
  *   64  16  peer id
  *   80   8  the write-ahead log had been durable up to here
@@ -78,6 +79,8 @@ export interface Superblock extends SuperblockFields {
   readonly hasGroups?: boolean
   /** See `SuperblockStore.markForked`. */
   readonly isForked?: true
+  /** See `SuperblockStore.countsAsNew`. */
+  readonly countsAsNew?: true
   /** Undefined: 1. */
   readonly level?: number
   /** The room of the peer's cluster (`cluster/life/home.ts`). Undefined: not known. */
@@ -224,7 +227,8 @@ function decodeFields(reader: ByteReader, writtenVersion: number): DecodedSuperb
   const pageBytes = reader.u32()
   const clean = reader.bool()
   const fork = reader.u8() === 1 ? ({ isForked: true } as const) : undefined
-  reader.raw(2)
+  const asNew = reader.u8() === 1 ? ({ countsAsNew: true } as const) : undefined
+  reader.raw(1)
   const identitySeed = copyBytes(reader.raw(32))
   const id = peerId(reader.id128())
   const durableLsn = lsn(reader.u64())
@@ -235,7 +239,8 @@ function decodeFields(reader: ByteReader, writtenVersion: number): DecodedSuperb
   const history = writtenVersion >= 3 && reader.bool() ? { historyBytes: reader.f64() } : undefined
   if (history !== undefined && !(history.historyBytes >= 0)) reader.fail()
   if (reader.failed || epoch === 0 || pageBytes === 0 || sectorBytes === 0) return { state: 'damaged' }
-  const known = { epoch, pageBytes, sectorBytes, clean, identitySeed, peerId: id, durableLsn, ...history, ...fork }
+  const optional = { ...history, ...fork, ...asNew }
+  const known = { epoch, pageBytes, sectorBytes, clean, identitySeed, peerId: id, durableLsn, ...optional }
   const base = home === 0 ? known : { ...known, home }
   const single = sharedWith === noCluster ? base : { ...base, sharedWith: clusterId(sharedWith) }
   const found = writtenVersion === version ? { ...single, hasGroups: true } : single
@@ -257,7 +262,8 @@ export function encodeSuperblock(block: Superblock): Uint8Array {
   const writer = new ByteWriter(blockBytes)
   const written = block.hasGroups === true ? version : versionSingle
   writer.raw(magic).u32(written).u32(0).u64(block.epoch).u32(block.pageBytes).bool(block.clean)
-  writer.bool(block.isForked === true).u16(0)
+  writer.bool(block.isForked === true)
+  writer.bool(block.countsAsNew === true).u8(0)
   writer.raw(block.identitySeed).id128(block.peerId).u64(block.durableLsn)
   const { checkpoint, sector, sectors, crc } = block.root ?? noRoot
   writer
@@ -337,6 +343,11 @@ export class SuperblockStore {
   readonly keys: StoreKeys | undefined
   /** Written with the next block. Undefined: not recorded. */
   historyBytes: number | undefined
+  /**
+   * The store has replaced another one, but its readers expect no data of that one (SHOWN3).
+   * Written with the next block.
+   */
+  countsAsNew: boolean
   private readonly pages: PageFile
   private slot: 0 | 1
   private block: Superblock | undefined
@@ -360,6 +371,7 @@ export class SuperblockStore {
     this.newestSharedWith = current?.sharedWith
     this.newestHome = current?.home ?? 0
     this.historyBytes = current?.historyBytes
+    this.countsAsNew = current?.countsAsNew === true
     this.admitsGroups = current?.hasGroups === true
     this.level = current?.level ?? 1
     this.forkedPeer = current?.isForked && current.peerId
@@ -500,6 +512,7 @@ export class SuperblockStore {
       ...(this.historyBytes === undefined ? {} : { historyBytes: this.historyBytes }),
       ...(this.admitsGroups ? { hasGroups: true } : {}),
       ...(this.forkedPeer === fields.peerId ? { isForked: true } : {}),
+      ...(this.countsAsNew ? { countsAsNew: true } : {}),
       ...(this.level > 1 ? { level: this.level } : {}),
       ...(this.keys === undefined ? {} : { keys: this.keys }),
     }

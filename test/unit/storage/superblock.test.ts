@@ -100,6 +100,18 @@ describe('superblock', () => {
     expect(mustOpen(new FakePages(pages.durable)).current?.sharedWith).toBeUndefined()
   })
 
+  it('a store that counts as new still does after later openings and writes', () => {
+    const pages = new FakePages()
+    write(pages, 1)
+    const { store } = mustOpen(pages)
+    expect(store.countsAsNew).toBe(false)
+    store.countsAsNew = true
+    store.rewrite(() => {})
+    pages.settle()
+    write(pages, 2)
+    expect(mustOpen(new FakePages(pages.durable)).store.countsAsNew).toBe(true)
+  })
+
   it('the home stays recorded until another one is written, also if everything else changes', () => {
     const pages = new FakePages()
     write(pages, 1)
