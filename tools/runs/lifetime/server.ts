@@ -114,14 +114,16 @@ export class Server {
       const rules = rulesOf(this.context, machine.process.name, this.release.slice(0, last), this.rulesVersion + 1)
       const options = { ...this.optionsFor(machine), rules }
       const starting = machine instanceof CellMachine ? machine.open(options) : machine.start(options)
-      const outcome = await this.context
-        .within(
-          120_000,
-          starting.then(host => host.started),
+      const checking = starting
+        .then(host => host.started.then(() => host))
+        .then(
+          // It may start while nothing has written the room under the newer schema.
+          host => host.use(roomName, db => (db as unknown as AppDatabase).collections.notes.find()),
+          error => isHarmonyError(error, 'VERSION_MISMATCH') || Promise.reject(error),
         )
-        .catch(error => error)
-      if (!isHarmonyError(outcome, 'VERSION_MISMATCH'))
-        this.context.history.stuck.push('a host does not refuse rules that cannot read its room')
+      await this.context.within<unknown>(120_000, checking).catch(error => {
+        this.context.history.stuck.push(`a host does not refuse rules that cannot read its room: ${said(error)}`)
+      })
       machine.crash('kept')
     })
   }
