@@ -178,10 +178,29 @@ class Judge implements Standing {
     if (outcome.code === 'ABSENT' && insert !== undefined && insert !== edit && !isMeant(insert)) return
     // A draft shares the doubt about its creator, which a restore has brought back.
     const creator = edit.aim === undefined ? insert : this.history.edits[Number.parseInt(edit.aim.name, 10) - 1]
-    const isDoubted = creator?.device === edit.device && (creator.excuses.has(outcome.code) || this.mayBeLost(creator))
+    const isDoubted =
+      creator?.device === edit.device &&
+      (creator.excuses.has(outcome.code) || this.mayBeLost(creator) || this.waitsAgain(creator, edit))
     if (outcome.code === 'COMMIT_UNKNOWN' && isDoubted) return
     const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.mayBeLost(edit)
     if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
+  }
+
+  /**
+   * Whether a backup from before its commit has put `creator` back into the outbox, ahead of
+   * `edit`. It has left again once that outbox has committed a new draft.
+   */
+  private waitsAgain(creator: Edit, edit: Edit): boolean {
+    const { edits, losses } = this.history
+    const isCommittedBefore = (one: Edit, ms: number): boolean => (this.committedMs.get(one) ?? never) < ms
+    const isRestored = losses.some(
+      ({ device, fromMs, atMs }) =>
+        device === edit.device &&
+        atMs <= edit.madeMs &&
+        creator.madeMs <= fromMs &&
+        !isCommittedBefore(creator, fromMs),
+    )
+    return isRestored && !edits.some(one => one.queue === edit.queue && isCommittedBefore(one, edit.madeMs))
   }
 
   private *faultsOfSender(edit: Edit): Iterable<string> {
