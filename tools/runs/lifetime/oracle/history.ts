@@ -128,7 +128,7 @@ export interface End {
 export class History {
   /** By the number of an edit, the user in whose name a host first ran it. */
   readonly senders = new Map<number, string>()
-  /** Made in the copy of another user, by a page that never learned who was signed in. */
+  /** Made in the copy of another user, whose storage has no record of who was signed in. */
   readonly anonymous = new Set<Edit>()
   readonly ledger: LedgerCall[] = []
   readonly edits: Edit[] = []
