@@ -44,6 +44,7 @@ export class Page {
   /** Defined if it has opened the copy of another user: the edits that were made there. */
   private strayEdits: Edit[] | undefined
   private hasToken = false
+  private readonly directWrites: Edit[] = []
   private readonly followed = new Set<string>()
 
   constructor(context: Context, device: Surroundings, viewer: Page['viewer'], opening: Promise<AppDatabase>) {
@@ -70,6 +71,11 @@ export class Page {
 
   get waiting(): Draft[] {
     return this.db?.drafts.current?.filter(({ state }) => state !== 'refused') ?? []
+  }
+
+  /** A write that is no draft, and whose call has not returned. */
+  get unanswered(): Edit | undefined {
+    return this.directWrites.find(({ outcome }) => outcome === undefined)
   }
 
   readonly fail = (error: unknown): void => {
@@ -124,7 +130,7 @@ export class Page {
       context.drafts.set(made.id, { edit, args: made.args })
       this.device.onDraft(edit)
       this.follow(made)
-    }
+    } else this.directWrites.push(edit)
     ;('kept' in made ? made.kept : made).then(
       () => {
         if (!this.isOfAnotherUser) edit.keptMs = context.nowMs

@@ -354,7 +354,7 @@ class Life {
     return false
   }
 
-  private unfinished({ db, waiting: [draft], state, isOfAnotherUser }: Page): string | undefined {
+  private unfinished({ db, waiting: [draft], unanswered, state, isOfAnotherUser }: Page): string | undefined {
     if (isOfAnotherUser) return 'shows the copy of another user'
     if (state.type === 'open' && state.view.missing !== undefined) return 'shows nothing'
     if (db === undefined) return state.type === 'failed' ? `fails with ${said(state.error)}` : 'does not open'
@@ -362,6 +362,7 @@ class Life {
     if (health !== (this.placeOf('').type === 'alone' ? 'solo' : 'ok')) return `has the health ${health}`
     if (witness !== undefined && witness !== 'ok') return `has a witness that is ${witness}`
     if (merge !== undefined) return `has a merge that is ${merge}`
+    if (unanswered !== undefined) return `gets no answer to edit ${unanswered.number}`
     return draft && `does not send edit ${this.context.drafts.get(draft.id)?.edit.number}`
   }
 }
