@@ -152,6 +152,27 @@ describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
     expect(await text()).toBe('abxyzc')
   })
 
+  test('D26 recognizes its commits in a gap after a reload', async () => {
+    const { cluster, reload, online, offline, backUp, swap, type, text } = await household(kind)
+    await type((await reload()).db, 'a')
+    backUp()
+    const { db } = await reload()
+    offline()
+    await cluster.advance(20_000)
+    // A host needs several commits for them.
+    const letters = 'x'.repeat(20)
+    await cluster.run(Promise.all([...letters].map(one => db.mutate.add(one).kept)))
+    swap()
+    await online()
+    await type((await reload()).db, 'b')
+    swap()
+    const { outbox } = await reload(0)
+    outbox.remove = () => new Promise(() => {})
+    await cluster.advance(5000)
+    expect(await text()).toBe(`ab${letters}`)
+    expect([listed((await reload()).db), await text()]).toEqual([[], `ab${letters}`])
+  })
+
   test('D16 does not take a draft for committed that was being sent, and then refused', async () => {
     const { cluster, reload, backUp, restore, type, text } = await household(kind)
     const { db, outbox } = await reload()

@@ -211,7 +211,8 @@ export class HostChannel implements DraftChannel {
     const isPassed = hasPassed(watermark, serial)
     if (!isRepeated) return isPassed ? untraceable() : watermark.version
     // D16: the watermark may have passed a refusal that only the lost outbox has stored.
-    if (isPassed && watermark.serial > attempted) return untraceable()
+    // D26: if a gap follows the drafts that were sent, the host may still have their outcomes.
+    if (isPassed && hasPassed(watermark, attempted + 1)) return untraceable()
     // ORDER1. A host of 0.3 has no more than the watermark, and the result of the last draft.
     if (isPassed)
       return core.writes.window === undefined && watermark.serial > serial ? this.committed(watermark.version) : 0

@@ -71,9 +71,9 @@ export interface VisitorTab {
   readonly at: number
   /** The host has lost that write, and a member has merged what the rules allow of it. */
   readonly isMerged?: true
-  /** Only after a pipelined write: the client needs no outcome up to this serial. */
+  /** Only after a pipelined write: the highest `Sequence.acknowledged` of any copy. */
   readonly acknowledged?: number
-  /** The rows with the later outcomes (`stored-outcomes.ts`), the oldest first. */
+  /** The rows with unacknowledged outcomes (`stored-outcomes.ts`), the oldest first. */
   readonly outcomes?: readonly OutcomeSpan[]
 }
 
