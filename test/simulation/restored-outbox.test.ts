@@ -152,7 +152,9 @@ describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
     expect(await text()).toBe('abxyzc')
   })
 
-  test('D26 recognizes its commits in a gap after a reload', async () => {
+  // A peer records only the latest batch of an outbox.
+  const laterCommits = kind === 'peer' ? [''] : ['', 'c']
+  test.each(laterCommits)('D26 recognizes its commits in a gap, after the other copy has typed %j', async later => {
     const { cluster, reload, online, offline, backUp, swap, type, text } = await household(kind)
     await type((await reload()).db, 'a')
     backUp()
@@ -170,7 +172,12 @@ describe.each(['peer', 'member', 'guest'] as const)('a restored %s', kind => {
     outbox.remove = () => new Promise(() => {})
     await cluster.advance(5000)
     expect(await text()).toBe(`ab${letters}`)
-    expect([listed((await reload()).db), await text()]).toEqual([[], `ab${letters}`])
+    if (later !== '') {
+      swap()
+      await type((await reload()).db, later)
+      swap()
+    }
+    expect([listed((await reload()).db), await text()]).toEqual([[], `ab${letters}${later}`])
   })
 
   test('D16 does not take a draft for committed that was being sent, and then refused', async () => {

@@ -74,13 +74,14 @@ export function putOutcomes(tx: CoreTransaction, visitor: string, run: string, r
 export function trimOutcomes(
   tx: CoreTransaction,
   visitor: string,
-  { run, outcomes = [], acknowledged = 0 }: VisitorTab,
+  { run, outcomes = [] }: VisitorTab,
   max: number,
+  acknowledged = { after: 0, upTo: 0 },
 ): OutcomeSpan[] {
   let newer = outcomes.reduce((sum, [, , count]) => sum + count, 0)
   return outcomes.filter(([, last, count]) => {
     newer -= count
-    const stays = last > acknowledged && newer < max
+    const stays = (last <= acknowledged.after || last > acknowledged.upTo) && newer < max
     if (!stays) tx.change({ type: 'delete', key: rowOf(visitor, run, last) })
     return stays
   })
