@@ -202,7 +202,7 @@ it('CLI1 CLI2 CLI3 CLI4 CLI5 hold in every state, and each state recovers', () =
     assert(healthOf(state) === 'ok' && sourceOf(state) === 'replica', `no recovery from ${key}`)
   }
   expect(names.size).toBe(5 + 6 + 5)
-}, 120_000)
+})
 
 it('CLI3 a failing login does not open the replica after it has named another user', () => {
   const inputs: Input[] = [
