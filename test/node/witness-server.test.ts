@@ -324,9 +324,13 @@ describe('the command line', () => {
       const reserve = join(dir, '.delete-reserve')
       fs.writeFileSync(reserve, '')
       const { write } = systemFiles
-      const { ino } = statSync(join(dir, 'pages.pages'))
+      // Only the log has space left. If the probe fitted, the store would resume after a second.
+      const isRefused = (file: number): boolean =>
+        ['pages.pages', 'probe.pages'].some(
+          one => statSync(join(dir, one), { throwIfNoEntry: false })?.ino === fs.fstatSync(file).ino,
+        )
       vi.spyOn(systemFiles, 'write').mockImplementation((file, bytes, at) => {
-        const grows = fs.fstatSync(file).ino === ino && at + bytes.length > systemFiles.size(file)
+        const grows = isRefused(file) && at + bytes.length > systemFiles.size(file)
         if (grows && existsSync(reserve)) throw Object.assign(new Error('no space'), { code: 'ENOSPC' })
         write(file, bytes, at)
       })
