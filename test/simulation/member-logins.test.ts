@@ -90,6 +90,40 @@ story('CLI3 a late token of another user hides the replica', async ({ enter, sle
   await expect(db.get('note', local)).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
 
+for (const role of ['editor', 'viewer']) {
+  story(`CLI3 with a slow line and login, the next ${role} gets in at the second opening`, async given => {
+    const { enter, sleep, world, forMinute } = given
+    await (await enter('ada')).close()
+    world.latencyMs = 1000
+    const token = () => sleep(2500).then(() => forMinute('bob', role))
+    const first = await enter(token)
+    expect(userOf(first)).toBe('token:ada')
+    // The token comes, but the host's welcome does not.
+    await sleep(2000)
+    await first.close()
+    expect(userOf(await enter(token))).toBe('token:bob')
+  })
+}
+
+story('CLI3 a late token of another user does not lock the owner out', async ({ enter, sleep, world, seen }) => {
+  await (await enter('ada')).close()
+  world.latencyMs = 60_000
+  const other = await enter(() => sleep(2500).then(() => 'bob'))
+  await sleep(2000)
+  await other.close()
+  for (const token of ['ada', failures.throws, failures.hangs]) {
+    const db = await enter(token)
+    expect(await db.get('note', local)).toBe('hello')
+    await db.close()
+  }
+  // Once the host has admitted the owner again, an opening no longer waits for the token.
+  world.latencyMs = undefined
+  await (await enter('ada')).close()
+  world.latencyMs = 1000
+  const db = await enter(() => sleep(2500).then(() => 'bob'))
+  expect([userOf(db), seen.welcomes]).toEqual(['token:ada', 2])
+})
+
 story('CLI5 `null` signs out, and the user is back when the login is', async ({ enter, sleep, world }) => {
   let token: string | null = 'ada'
   const db = await enter(() => token)

@@ -60,6 +60,8 @@ export interface Admitted {
 export interface Cached extends Admitted {
   /** The replica has commits that the host has lost, and the app has not decided. */
   readonly conflict: HarmonyError | undefined
+  /** As `Admission.isDoubted`. */
+  readonly isDoubted?: boolean | undefined
 }
 
 /** `failures` counts the connections that have ended since one was online. */
@@ -140,6 +142,8 @@ export type ReplicaEffect =
   | { readonly type: 'admit'; readonly admitted: Admitted }
   /** Stores that the replica must not open offline: its room is gone, or another member is here. */
   | { readonly type: 'revoke' }
+  /** Stores that the next opening has to wait for its token. */
+  | { readonly type: 'doubt' }
 
 export type Effect =
   /** `disconnect` also fails the requests that belong to the connection. */
@@ -324,6 +328,8 @@ function onToken(next: Next, token: Token): void {
   } else if ((type === 'cached' || type === 'member') && (!token.isOpaque || login.answer === 'none')) {
     // CLI3: the replica is hidden at once, because the host may never say whose token this is.
     next.identity = { type: 'unknown', last }
+    // Otherwise each further opening would show the replica again before the token comes.
+    if (login.answer === 'none') next.effects.push({ type: 'doubt' })
     if (type === 'cached' && next.connection.type !== 'authenticating') fail(next, otherUser())
   }
   prove(next)
@@ -415,7 +421,7 @@ function fail(next: Next, error: HarmonyError): void {
 function openCached(next: Next): void {
   const { replica, connection, problem } = next
   if (replica.type !== 'opening' || replica.cached === undefined) return
-  const { conflict, ...last } = replica.cached
+  const { conflict, isDoubted, ...last } = replica.cached
   const { answer } = next.login
   // A failure of the login is no refusal by the host.
   if (problem?.retryable === false && answer !== 'failed') {
@@ -425,8 +431,8 @@ function openCached(next: Next): void {
     const hasFailed = 'failures' in connection && connection.failures > 0
     if (typeof answer !== 'string' && answer.hint !== last.hint) return
     if (!replica.isOverdue && (!hasFailed || answer === 'none')) return
-    // The host answers, so only the login is slow. The timer of the handshake ends this wait.
-    if (!hasFailed && answer === 'none' && awaits(next, 'token')) return
+    // Only the login is slow, or another user is likely. The timer of the handshake ends this wait.
+    if (!hasFailed && answer === 'none' && (awaits(next, 'token') || isDoubted)) return
     next.identity = { type: 'cached', last }
     if (conflict !== undefined) fail(next, conflict)
   }

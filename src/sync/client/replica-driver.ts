@@ -128,6 +128,7 @@ export class ReplicaDriver {
     if (device === undefined) return
     const run = (): Promise<void> => {
       if (effect.type === 'admit') return this.admit(device, effect.admitted)
+      if (effect.type === 'doubt') return this.doubt()
       return effect.type === 'revoke' ? this.revoke() : this.useCached()
     }
     const first = this.jobs?.first ?? run()
@@ -185,7 +186,7 @@ export class ReplicaDriver {
     const isHere = admission.address === address && owner.visitor === visitor && owner.room === room
     if (!isHere || admission.welcome?.about?.access !== 'member') return undefined
     const conflict = this.onConflict === 'fail' ? replica.conflictFor(owner) : undefined
-    return { host: admission.welcome, hint: admission.hint, conflict }
+    return { host: admission.welcome, hint: admission.hint, conflict, isDoubted: admission.isDoubted }
   }
 
   private async openStore(device: Device): Promise<Replica> {
@@ -231,6 +232,11 @@ export class ReplicaDriver {
     if (this.onConflict === 'merge') await replica.settle('merge').catch(this.report)
   }
 
+  private async doubt(): Promise<void> {
+    const { replica } = this
+    if (replica?.owner !== undefined) await replica.stored.admit(replica.owner, { isDoubted: true })
+  }
+
   private async revoke(): Promise<void> {
     const { replica } = this
     const awaitsDecision = replica?.fork?.state === 'undecided' && this.onConflict === 'fail'
@@ -250,7 +256,7 @@ export class ReplicaDriver {
     if (head?.admission.welcome !== undefined && head.owner.room !== owner.room)
       await replica?.stored.admit(head.owner, { welcome: undefined })
     if (replica?.owner !== undefined || host.about?.access !== 'member') {
-      await replica?.stored.admit(owner, admission)
+      await replica?.stored.admit(owner, { ...admission, isDoubted: false })
       return this.own?.settle(this.onConflict).catch(this.report)
     }
     // A new owner never gets a view of the former history, but this device has shown it.
