@@ -137,7 +137,9 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     })
     this.dependencies = dependencies
     // No tab sends these, and the page may be gone before it gets the outbox lock.
-    this.unconfirmed = new UnconfirmedDrafts(outbox, elsewhere, (calls, why) => this.refuseUnsent(calls, why, 'now'))
+    this.unconfirmed = new UnconfirmedDrafts(outbox, core.clock, elsewhere, (calls, why) =>
+      this.refuseUnsent(calls, why, 'now'),
+    )
     this.draft = draftCollections(
       names,
       (...given) => collections!.draftedArgument(...given),
@@ -283,6 +285,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     if (last !== undefined && this.options.offline === true && this.sender.isAlone && this.undecided().length > 0)
       await this.finish(last)
     this.sender.stop()
+    this.unconfirmed.close()
     if (this.unread !== undefined) await this.unread
     await this.dependencies.creators.settled
     if (this.refusing !== undefined) await endsWithin(this.options.core.clock, closingMs, this.refusing)

@@ -137,7 +137,7 @@ async function scene(kind: Kind) {
   const room = host.db as unknown as App
   const need = (needs: readonly Need[]) => room.put(['needs'], needs)
   const line = { cut: () => world.leave(host), mend: () => world.serve(host, rules) }
-  return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line }
+  return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line, disk: process.disk }
 }
 
 const codeOf = ({ committed }: Draft): Promise<string> =>
@@ -571,6 +571,23 @@ describe('a late token', () => {
         expect(await codes).toEqual(['ok', user === 'bob' ? 'UNAUTHORIZED' : 'ok', 'ok'])
         expect(await ids()).toEqual(user === 'bob' ? ['a', 'c'] : ['a', 'b', 'c'])
       })
+
+  for (const when of ['while it is open', 'at the closing'])
+    story(`D25 on a full disk has its refusals stored ${when}`, async ({ open, sleep, stored, disk }) => {
+      await (await open()).db.close()
+      const late = sleep(30_000).then(() => 'bob')
+      const { db } = await open(() => late)
+      await db.draft.items.insert({ id: 'new' }).kept
+      disk.full = true
+      await sleep(60_000)
+      disk.full = false
+      await (when === 'at the closing' ? db.close() : sleep())
+      const owner = await open('ada', true, { tab: 1 })
+      expect(owner.db.drafts.current).toMatchObject([{ state: 'refused' }])
+      owner.db.draft.items.insert({ id: 'own' })
+      await owner.send()
+      expect(await stored.find()).toMatchObject([{ id: 'own' }])
+    })
 
   const jwt = `e30.${Buffer.from('{"sub":"bob"}').toString('base64url')}.x`
   for (const [user, token, expected] of [
