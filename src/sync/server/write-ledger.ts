@@ -212,8 +212,8 @@ export class WriteLedger {
     const watermark = serial === undefined || serial < (tab?.serial ?? 0) ? tab! : { run, serial, at: 0 }
     const acknowledged = Math.max(open?.acknowledged ?? 0, tab?.acknowledged ?? 0)
     const max = open === undefined ? 0 : 2 * writeWindowOf(this.host.limits)
-    // D26: a row below the highest acknowledgement is that of a copy which sends in a gap. The other
-    // copy must not acknowledge it.
+    // D26: a row below the highest acknowledgement is that of a copy which sends in a gap. The
+    // other copy must not acknowledge it.
     const upTo = open?.acknowledged ?? 0
     const after = upTo < acknowledged ? 0 : (tab?.acknowledged ?? 0)
     const kept = tab === undefined ? [] : trimOutcomes(tx, visitor, tab, max, { after, upTo })
