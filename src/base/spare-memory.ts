@@ -19,10 +19,12 @@ export function takeMemory(bytes: number): Uint8Array<ArrayBuffer> {
   return new Uint8Array(size <= sizeMax ? size : bytes)
 }
 
-/** No caller may use the buffer any more. Only those of `takeMemory` are kept. */
+/** No caller may use the buffer any more. Only the sizes of `takeMemory` are kept. */
 export function giveBackMemory(buffer: Uint8Array): void {
   const { length } = buffer
   if (length < sizeMin || length > sizeMax || length !== buffer.buffer.byteLength) return
+  // A writer's first buffer has any size, and a taker may view all of it as words.
+  if ((length & (length - 1)) !== 0) return
   const behind = spares.findIndex(spare => spare.length > length)
   spares.splice(behind < 0 ? spares.length : behind, 0, buffer as Uint8Array<ArrayBuffer>)
   while (spares.reduce((sum, spare) => sum + spare.length, 0) > bytesMax) spares.shift()

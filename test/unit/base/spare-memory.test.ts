@@ -18,6 +18,12 @@ describe('large buffers that are used again', () => {
     expect(takeMemory(200_000) === buffer).toBe(false)
   })
 
+  it('hands out only buffers that can be viewed as words', () => {
+    takeAll()
+    giveBackMemory(new Uint8Array(sizeMin + 1))
+    expect(new Int32Array(takeMemory(1).buffer).length).toBe(sizeMin / 4)
+  })
+
   it('keeps a limited amount, and neither parts of buffers nor very large ones', () => {
     takeAll()
     const sizes = [1, 2, 4, 4, 8, 8, 8, 100].map(mebibytes => mebibytes << 20)
