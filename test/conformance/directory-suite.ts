@@ -130,6 +130,18 @@ export const directoryRules: readonly Rule<StorageHarness>[] = [
   },
   {
     id: 'DIR4',
+    title: 'close succeeds while a file is already closing',
+    async run(harness) {
+      const directory = await harness.open()
+      const log = await openLog(harness, directory, 'log')
+      log.append(pattern(3, 100))
+      log.sync(() => {})
+      log.close(() => {})
+      await closed(harness, directory)
+    },
+  },
+  {
+    id: 'DIR4',
     title: 'an open directory is LOCKED for others; after close or a crash it is free',
     needs: ['openAgain', 'reopen'],
     async run(harness) {

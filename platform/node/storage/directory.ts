@@ -234,7 +234,8 @@ class NodeDirectory implements Directory {
   private readonly lock: Lock
   private readonly segmentBytesMax: number | undefined
   private readonly openFiles = new Map<string, LogFile | PageFile>()
-  private closed = false
+  /** Set by `close`. It runs when no file is open any more. */
+  private finishClosing: (() => void) | undefined
 
   constructor(path: string, files: Files, lock: Lock, segmentBytesMax: number | undefined) {
     this.path = path
@@ -250,7 +251,7 @@ class NodeDirectory implements Directory {
       const place = { files: this.files, directory: this.path, name, segmentBytesMax: this.segmentBytesMax }
       return this.opened(
         name,
-        openLogFile(place, kept.segments, () => this.openFiles.delete(name)),
+        openLogFile(place, kept.segments, () => this.onFileClosed(name)),
       )
     })
   }
@@ -262,7 +263,7 @@ class NodeDirectory implements Directory {
       const path = join(this.path, `${name}.pages`)
       return this.opened(
         name,
-        openPageFile(this.files, path, kept.pages, () => this.openFiles.delete(name)),
+        openPageFile(this.files, path, kept.pages, () => this.onFileClosed(name)),
       )
     })
   }
@@ -298,18 +299,19 @@ class NodeDirectory implements Directory {
   }
 
   close(done: Done): void {
-    if (this.closed) return done(closedError(this.path))
-    this.closed = true
-    let left = this.openFiles.size
-    let failure: HarmonyError | undefined
-    const oneClosed: Done = error => {
-      failure ??= error
-      if (left-- > 0) return
+    if (this.finishClosing !== undefined) return done(closedError(this.path))
+    this.finishClosing = () => {
       this.lock.release()
-      done(failure)
+      done(undefined)
     }
-    for (const file of [...this.openFiles.values()]) file.close(oneClosed)
-    oneClosed(undefined)
+    if (this.openFiles.size === 0) this.finishClosing()
+    // A file that is closing already answers CLOSED, and may do so before it has ended.
+    for (const file of [...this.openFiles.values()]) file.close(() => {})
+  }
+
+  private onFileClosed(name: string): void {
+    this.openFiles.delete(name)
+    if (this.openFiles.size === 0) this.finishClosing?.()
   }
 
   private fileNames(name: string): { readonly segments: readonly number[]; readonly pages: boolean } {
@@ -332,7 +334,7 @@ class NodeDirectory implements Directory {
   private complete<T>(done: Completion<T>, doing: string, run: () => T): void {
     let value: T
     try {
-      if (this.closed) throw closedError(this.path)
+      if (this.finishClosing !== undefined) throw closedError(this.path)
       value = run()
     } catch (cause) {
       return done({ ok: false, error: isHarmonyError(cause) ? cause : storageError(cause, doing) })
