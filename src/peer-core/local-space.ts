@@ -143,9 +143,10 @@ export abstract class LocalSpace implements SpaceCore {
 
   private getManyNow(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
     const { readThreads } = this
-    if (options.snapshot !== undefined) {
-      if (isPast(options.snapshot)) return this.past.getMany(options.snapshot, keys, options.timeoutMs)
-      return readFrom(this.snapshots.use(options.snapshot).snapshot, entriesOf(this.packer, keys))
+    const name = options.snapshot
+    if (name !== undefined) {
+      if (isPast(name)) return this.past.getMany(name, keys, options.timeoutMs)
+      return this.readingHere(options, () => readFrom(this.snapshots.use(name).snapshot, entriesOf(this.packer, keys)))
     }
     const former = this.formerFor(options, 'read')
     if (former !== undefined) return readFrom(former, entriesOf(this.packer, keys))
@@ -231,7 +232,9 @@ export abstract class LocalSpace implements SpaceCore {
     if (isPast(name)) return this.past.scan(name, request)
     if (name !== undefined) {
       const resumes = request.snapshot === undefined && request.resumes === true
-      return this.scanState(resumes ? this.snapshots.resume(name) : this.snapshots.use(name), request)
+      return this.readingHere(request, () =>
+        this.scanState(resumes ? this.snapshots.resume(name) : this.snapshots.use(name), request),
+      )
     }
     // A query's only page needs no snapshot if it is read in one step. Threads take no such pages.
     const read =
@@ -376,7 +379,8 @@ export abstract class LocalSpace implements SpaceCore {
 
   /**
    * A full disk, a recovery and a join that gives up shared data stop the peer, and another one
-   * replaces it. Local reads that fail in between are repeated there.
+   * replaces it. Local reads that fail in between are repeated there. So are the reads of a held
+   * snapshot, which then report that it has expired: CLOSED would end live results for good.
    */
   private reading<O extends CoreReadOptions, T>(options: O, read: (options: O) => T | Promise<T>): T | Promise<T> {
     const { consistency } = options
