@@ -2,7 +2,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { build, type InlineConfig, type PreviewServer, preview } from 'vite'
+import { build, type InlineConfig, type Plugin, type PreviewServer, preview } from 'vite'
 import type * as plugin from '../../integrations/vite/entry.ts'
 import type * as api from '../../platform/browser/page/entry.ts'
 import type { Tab } from './driver/tab.ts'
@@ -18,11 +18,26 @@ test.afterEach(stopServers)
 interface App extends plugin.HarmonyPluginOptions {
   readonly base?: string
   readonly headers?: Record<string, string>
+  /** So many requests for the worker get a script without content. */
+  readonly emptyAnswers?: number
+}
+
+function emptyWorkers(count: number): Plugin {
+  let answered = 0
+  return {
+    name: 'empty-workers',
+    configurePreviewServer({ middlewares }) {
+      middlewares.use(({ url }, response, next) => {
+        if (!url?.includes('/worker-') || ++answered > count) return next()
+        response.writeHead(200, { 'content-type': 'text/javascript' }).end()
+      })
+    },
+  }
 }
 
 /** By default the browser may cache nothing, so its cache cannot stand in for a missing file. */
 async function serveApp(app: App = {}) {
-  const { base = '/app/', headers = { 'cache-control': 'no-store' }, ...options } = app
+  const { base = '/app/', headers = { 'cache-control': 'no-store' }, emptyAnswers = 0, ...options } = app
   const root = test.info().outputPath(`${servers.length}`)
   const installed = join(root, 'node_modules/harmonydb')
   for (const part of ['package.json', 'dist/node', 'dist/browser'])
@@ -32,7 +47,7 @@ async function serveApp(app: App = {}) {
   writeFileSync(join(root, 'main.js'), `import * as harmony from 'harmonydb'; globalThis.harmony = harmony`)
   const { harmonydb }: typeof plugin = await import(pathToFileURL(join(installed, 'dist/node/vite.js')).href)
   const address = { host: '127.0.0.1', port: 0, headers }
-  const plugins = [harmonydb(options)]
+  const plugins = [emptyWorkers(emptyAnswers), harmonydb(options)]
   const config: InlineConfig = {
     root,
     base,
@@ -98,6 +113,10 @@ test('the service worker has the worker for a reload without a network @everywhe
   await stopServers()
   await tab.reload()
   expect(await visits(tab)).toBe(1)
+})
+
+test('a worker that arrives empty is loaded again, and so is its copy @everywhere', async ({ newTab }) => {
+  expect(await visits(await newTab((await serveApp({ emptyAnswers: 2 })).url))).toBe(1)
 })
 
 test('live queries need no script once a database with drafts is open @everywhere', async ({ newTab }) => {

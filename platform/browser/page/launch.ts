@@ -27,9 +27,14 @@ export function launch(script: Script): Launched {
 /**
  * Chromium keeps the compiled code of a module that a worker imports, but not that of the worker's
  * own script.
+ *
+ * If a new service worker takes over meanwhile, Firefox may resolve the import without running the
+ * module. So only the mark of `worker/entry.ts` counts as success.
  */
 function importInWorker({ href }: URL): Launched {
-  const launched = runInWorker(`import(${JSON.stringify(href)}).then(()=>postMessage(true),()=>postMessage(false))`)
+  const launched = runInWorker(
+    `import(${JSON.stringify(href)}).then(()=>postMessage('harmonydbListens' in self),()=>postMessage(false))`,
+  )
   const imported = new Promise<boolean>(resolve => {
     launched.worker.addEventListener('message', ({ data }) => resolve(data !== false), { once: true })
     launched.worker.addEventListener('error', () => resolve(false), { once: true })

@@ -52,5 +52,6 @@ async function download(href: string, cache: RequestCache): Promise<Blob> {
   const body = await response.blob()
   // Many web hosts answer an unknown path with the page.
   if (body.type.startsWith('text/html')) throw new Error('the answer is a page, not a script')
+  if (body.size === 0) throw new Error('the answer is empty')
   return body
 }

@@ -32,3 +32,6 @@ exposeCore(self as unknown as RpcPort, async given => {
   opened = await openBrowserCore(request)
   return opened
 })
+
+// Tells `page/launch.ts` that this script has run.
+Object.assign(self, { harmonydbListens: true })
