@@ -93,12 +93,13 @@ function skipWithout(engine: Engine, info: TestInfo): void {
   info.skip(true, absence[engine])
 }
 
-/** Keeps the console and a picture of each tab. Then kills the browser, whose tabs may hang. */
+/** Keeps the text, console and picture of each tab. Then kills the browser, whose tabs may hang. */
 async function describeFailure(browser: Browser, info: TestInfo): Promise<void> {
   if (info.status === info.expectedStatus) return
   for (const [at, tab] of [...browser.tabs].entries()) {
     const name = `${browser.engine}-tab-${at + 1}`
     await info.attach(`console of ${name}`, { body: tab.printed.join('\n') })
+    await info.attach(`text of ${name}`, { body: String(await tab.texts('body').catch(String)) })
     const picture = await tab.picture().catch(() => undefined)
     if (picture !== undefined) await writeFile(info.outputPath(`${name}.png`), picture)
   }

@@ -36,21 +36,31 @@ export function countVitest({ numPassedTests, numFailedTests, numPendingTests, n
 export function countPlaywright({ stats, errors = [], suites }) {
   const { expected, unexpected, flaky, skipped } = stats
   const failed = suites.flatMap(specsOf).filter(spec => !spec.ok || spec.tests.some(test => test.status === 'flaky'))
-  const messageOf = spec =>
-    spec.tests.flatMap(test => test.results.flatMap(result => result.errors.map(error => error.message))).join('\n')
   return {
     passed: expected,
     failed: unexpected + flaky + errors.length,
     skipped,
-    failures: [
-      ...errors.map(error => described('outside any test', error.message)),
-      ...failed.map(spec => described(`${spec.file}: ${spec.title}`, messageOf(spec))),
-    ],
+    failures: [...errors.map(error => described('outside any test', error.message)), ...failed.map(describedSpec)],
   }
 }
 
 const specsOf = suite => [...suite.specs, ...(suite.suites ?? []).flatMap(specsOf)]
 
+/** With the end of each attached text, because CI may keep nothing but the last lines of output. */
+function describedSpec({ file, title, tests }) {
+  const projects = tests.map(test => test.projectName).join(', ')
+  const results = tests.flatMap(test => test.results)
+  const message = results.flatMap(result => result.errors.map(error => error.message)).join('\n')
+  const attached = results
+    .flatMap(result => result.attachments)
+    .filter(({ contentType, body }) => contentType === 'text/plain' && body)
+    .map(
+      ({ name, body }) => `${name}: ${JSON.stringify(Buffer.from(body, 'base64').toString().slice(-attachedCharsMax))}`,
+    )
+  return [described(`${file} [${projects}]: ${title}`, message), ...attached].join('\n')
+}
+
 const messageCharsMax = 3_000
+const attachedCharsMax = 800
 
 const described = (name, message) => `${name}\n${stripVTControlCharacters(message ?? '').slice(0, messageCharsMax)}`
