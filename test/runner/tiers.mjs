@@ -10,37 +10,41 @@
 export const split = {
   simulation: {
     extended: `
-      *mutations across-spaces additions adoption backup backup-* cell cell-* cluster-second comebacks
-      commit-kills copied-device crash-points damaged-* discarded-data draft-batches draft-records
-      dropped-spaces endurance faults forks full-disk groups guest-live guest-screen host-kills host-timers
-      hostile-relay imports level-2 levels lifetime lives lost-* meeting member-forks member-traffic members
-      merge merge-waits missing-quorum move moving-adopters old-* pipelined-writes pitfalls plans prepared
-      prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
-      rules screen servers shared-tabs shared-tabs-writes slow-* snapshot-* spaces successors survivors
-      suspended tab-* tabs three-way-merge timers totals trace traffic transactions unreachable upgrades
-      verify-backup watch-all watches witness-cases witness-forgeries witness-limits witness-moves
-      witness-released witness-round-trips`,
+      *mutations across-spaces additions adoption backup backup-* busy-tabs cell cell-* cluster-second
+      collections comebacks commit-kills copied-device copies crash-points damaged-* discarded-data
+      draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-live guest-screen
+      guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2 levels lifetime
+      lifetime-restores lives locks lost-* meeting member-forks member-traffic members merge merge-screen
+      merge-waits missing-quorum move moving-adopters offline-apps old-* own-tests pipelined-writes pitfalls
+      plans prepared prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes
+      room-forms rooms rules screen servers shared-tabs shared-tabs-writes slow-* snapshot* spaces successors
+      survivors suspended tab-* tabs three-way-merge timers totals trace traffic transactions unreachable
+      upgrades verify-backup watch-all watches witness witness-cases witness-forgeries witness-limits
+      witness-moves witness-released witness-round-trips`,
   },
   node: {
     extended: `
-      *memory bench cell cli-bench cli-documents cli-host* cli-input cli-output cli-past cli-rooms cli-serve
-      cli-simulate cli-workloads damage deploy drafts-over-releases event-loop failing-calls full-disk
-      full-room-drafts guest-attack guest-memory held-states host-backup* host-rebuild host-resources
-      host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload import-documents import-order log-*
-      member-histories member-limits member-traffic members new-collections open-cost operating operators
-      pool-writers readers released-app released-board released-mixed released-peers released-queries
-      released-shop released-sync released-upgrade released-witness released-words routers/* rtc rtc-adoption
-      rtc-conformance rtc-own-stack runtimes serve-app-errors share signaling-attack storage-gone threads vite
-      witness-heap witness-server writers`,
+      *memory bench call-results cell cli cli-bench cli-documents cli-host* cli-input cli-output cli-past
+      cli-rooms cli-serve cli-simulate cli-workloads damage deploy drafts-over-releases event-loop failing-calls
+      full-disk full-room-drafts guest-attack guest-limits guest-memory held-states history-option host-backup*
+      host-rebuild host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload
+      import-documents import-order level log-* member-histories member-limits member-traffic members
+      new-collections open-cost operating operators pool-writers readers released-app released-board
+      released-mixed released-peers released-queries released-shop released-sync released-upgrade
+      released-witness released-words routers/* rtc rtc-adoption rtc-conformance rtc-own-stack rule-limits
+      rules-file runtimes serve-app-errors share signaling-attack storage-gone tcp threads vite witness-heap
+      witness-server writers`,
   },
   unit: {
     extended: `
-      collections/many database/contended-keys drafts/schema-changes life/exploration platform/store-place
-      storage/page-store-damage storage/shared-writer sync/machine`,
+      *mutations bench/storage checkers/list-append collections/many collections/query-phases
+      collections/sorted-model collections/words-spellings database/backup database/contended-keys
+      demo/city-records drafts/schema-changes life/exploration mesh/nostr platform/store-place
+      simulation/diagram storage/page-store-damage storage/shared-writer sync/machine`,
   },
   conformance: { extended: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
-  package: { extended: 'bundlers doc-comments examples git-url image linked rule-types' },
-  browser: { basic: 'built-worker conformance live offline' },
+  package: { extended: 'bundlers doc-comments examples git-url image linked rule-types traces' },
+  browser: { basic: 'conformance live' },
   demo: { basic: 'demo-bank' },
   chromium: { basic: 'blobs tabs' },
   'apps-chromium': { basic: 'booking' },
