@@ -560,11 +560,13 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
   private call(mutator: string, args: unknown): Draft {
     if (this.isOver) throw databaseClosed()
-    const { random, elsewhere } = this.options
+    const { random, elsewhere, outbox } = this.options
     elsewhere?.assertOwner()
     const bytes = encodeArgument(args)
     const id = hexEncode(randomBytes(random, 16))
-    const adding = this.store(this.unconfirmed.mark({ id, mutator, args: bytes }))
+    // Perhaps only this tab has shown that id. Another one would send the draft before its refusal.
+    const lock = this.dependencies.namesLostId(args) ? outbox.openings?.lock() : undefined
+    const adding = this.store(this.unconfirmed.mark({ id, mutator, args: bytes, ...(lock && { opening: lock.name }) }))
     // Its argument may be an id that an earlier draft has drawn.
     const added = Promise.all([adding, this.saved]).then(() => {})
     const call = new Call(this, { id, mutator, args: bytes }, added)
@@ -572,25 +574,33 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.index(call)
     this.unconfirmed.add(call)
     this.tell()
+    const release = () => lock?.release()
     adding.then(
       stored => {
         this.onStored(call, stored)
-        const { dependencies } = this
-        if (dependencies.refusalOf(call, false) !== undefined)
-          void dependencies.untilSettled().then(() => {
-            const refusal = dependencies.refusalOf(call, false)
-            if (refusal !== undefined) void this.refuseUnsent([call], refusal)
-          })
+        this.refuseIfDependent(call).then(release, release)
         this.tell()
         this.sender.wake()
       },
-      error => this.onRefused(id, `it could not be stored: ${error.message}`, error),
+      error => {
+        release()
+        this.onRefused(id, `it could not be stored: ${error.message}`, error)
+      },
     )
     const run = this.previewHost.mutators.get(mutator)
     const declared = this.options.collections?.declared
     if (run && declared)
       this.screen?.overlay.add(call, () => firstEdits(run, call.argument(), declared, elsewhere?.who()))
     return call
+  }
+
+  /** A new draft may depend on one that was decided before its call. */
+  private async refuseIfDependent(call: Call): Promise<void> {
+    const { dependencies } = this
+    if (dependencies.refusalOf(call, false) === undefined) return
+    await dependencies.untilSettled()
+    const refusal = dependencies.refusalOf(call, false)
+    if (refusal !== undefined) await this.refuseUnsent([call], refusal)
   }
 
   /** Drafts reach the outbox in the order of their calls, also if the Blobs of one take time. */

@@ -41,7 +41,7 @@ export interface StoredDraft {
   readonly code?: string | undefined
   /** Absent until a preview has drawn some. */
   readonly defaults?: StoredDefaults
-  /** The name of an `OpeningLock`. The draft is not sent while that is held (D25). */
+  /** The name of an `OpeningLock`. The draft is not sent while that is held (D23, D25). */
   readonly opening?: string
 }
 
@@ -54,7 +54,10 @@ export interface StoredDefaults {
 
 export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args' | 'opening'>
 
-/** Held by an opening whose token is pending. It also ends with its outbox, or its page. */
+/**
+ * Held by an opening that may have to refuse its drafts: its token is pending, or one of them names
+ * a lost id. It also ends with its outbox, or its page.
+ */
 export interface OpeningLock {
   readonly name: string
   release(): void

@@ -17,7 +17,7 @@ import type { DraftsElsewhere, Refusal } from '../send/channel.ts'
 import type { Decision, Dependent, DraftOrder } from '../send/pipeline.ts'
 import { Creators, type CreatorsHost } from './creators.ts'
 import type { DeviceDocuments } from './device-documents.ts'
-import { isDistinct, type ShownId, ShownIds } from './shown-ids.ts'
+import { isDistinct, leavesOf, type ShownId, ShownIds } from './shown-ids.ts'
 
 export interface DependenciesHost extends CreatorsHost {
   /** All listed drafts, by their ids. */
@@ -104,6 +104,12 @@ export class Dependencies implements DraftOrder {
     if (call.creators.some(one => this.hasFailed(one))) return withoutCreator()
     const [doubted] = [...this.lookups.values()].flatMap(ids => this.namedBy(call, ids))
     return this.rejected.get(call) ?? this.refusalFor(call, this.lost) ?? (doubted && withLostId(doubted))
+  }
+
+  /** Whether the argument of a new draft has an id that is lost, or is being looked up. */
+  namesLostId(argument: unknown): boolean {
+    const known = [this.lost, ...this.lookups.values()].filter(ids => ids.size > 0)
+    return known.length > 0 && [...leavesOf(argument)].some(name => known.some(ids => ids.has(name)))
   }
 
   async untilSettled(): Promise<void> {

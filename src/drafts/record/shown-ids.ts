@@ -31,7 +31,7 @@ export const isDistinct = (value: unknown): boolean => `${comparable(value)}`.le
 /** Longer bytes are content. */
 const idBytesMax = 64
 
-function leavesOf(value: unknown, found = new Set<unknown>()): Set<unknown> {
+export function leavesOf(value: unknown, found = new Set<unknown>()): Set<unknown> {
   if (typeof value !== 'object' || value === null) return found.add(value)
   if (ArrayBuffer.isView(value)) return value.byteLength > idBytesMax ? found : found.add(comparable(value))
   const isList = Array.isArray(value) || value instanceof Map || value instanceof Set

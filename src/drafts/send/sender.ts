@@ -113,7 +113,7 @@ export class Sender {
   private obstacle: string | undefined
   /** How many calls of `between` wait for the drafts in flight. */
   private waiting = 0
-  /** The locks that unconfirmed drafts have named (D25). */
+  /** The locks that drafts have named (D23, D25). */
   private readonly openings = new Map<string, 'awaited' | 'released'>()
   /** Set when the first draft is made here. */
   private floor: number | undefined
