@@ -56,14 +56,22 @@ export function tickElection(state: State): void {
   if (state.role === 'candidate' && !state.ballotDurable) return
   state.electionElapsed++
   hearLeaderBytes(state)
+  if (isPreVoteStuck(state)) callLeader(state)
   // A sole voter has no other peer to wait for, unless it follows a leader that is on its way out
   // of the configuration.
   const alone = state.role === 'follower' && state.leader === undefined && isSoleVoter(state)
   if (!alone && state.electionElapsed < patienceTicks(state)) return
   if (mayCampaign(state)) return campaign(state, 'preVote')
   becomeFollower(state, state.term, undefined)
-  callLeader(state)
+  if (state.configurations.current.learners.includes(state.id)) callLeader(state)
 }
+
+/** WAIT5: true on one tick of each pre-vote. A witness can replace any leader by itself. */
+const isPreVoteStuck = ({ role, electionElapsed, leaderlessTerms, limits, configurations }: State): boolean =>
+  role === 'preCandidate' &&
+  electionElapsed === Math.ceil(limits.electionTicks / 2) &&
+  leaderlessTerms === 0 &&
+  !hasWitnessVote(configurations.current)
 
 /** HASTE1, HASTE2: a link has opened or closed. */
 export function hasten(state: State): void {

@@ -82,12 +82,19 @@ export function tickLeader(state: State): void {
 }
 
 function sendHeartbeats(state: State): void {
-  const { id, term, commit, rounds } = state
   state.heartbeatElapsed = 0
-  for (const { id: to, match } of state.peers.followers) {
-    const known = index(Math.min(match, commit))
-    state.messages.push({ type: 'heartbeat', from: id, to, term, commit: known, context: rounds.context })
-  }
+  for (const peer of state.peers.followers) sendHeartbeat(state, peer)
+}
+
+function sendHeartbeat({ id, term, commit, rounds, messages }: State, { id: to, match }: Progress): void {
+  const known = index(Math.min(match, commit))
+  messages.push({ type: 'heartbeat', from: id, to, term, commit: known, context: rounds.context })
+}
+
+/** WAIT5 */
+export function onMissed(state: State, by: PeerId): void {
+  const peer = state.peers.get(by)
+  if (peer !== undefined) sendHeartbeat(state, peer)
 }
 
 // Proposals

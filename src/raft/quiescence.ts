@@ -77,10 +77,9 @@ export function onLostLink(state: State): void {
   if (state.quiesced && state.role === 'leader' && !state.peers.areMajority(id => !isAbsent(state, id))) wake(state)
 }
 
-/** QUIET5 */
+/** QUIET5, WAIT5 */
 export function callLeader(state: State): void {
-  const { voters, learners } = state.configurations.current
-  if (learners.includes(state.id)) for (const id of voters) if (isWatched(state, id)) tell(state, id)
+  for (const id of state.configurations.current.voters) if (isWatched(state, id)) tell(state, id)
 }
 
 const isWatched = ({ linked }: State, id: PeerId): boolean => linked?.isWatched(id) === true

@@ -40,6 +40,7 @@ import {
   leaseRound,
   onAppendReply,
   onHeartbeatReply,
+  onMissed,
   ownAppendDurable,
   probeLearner,
   propose,
@@ -178,6 +179,7 @@ export class Raft implements RaftCore {
       case 'restWithout':
         return onRest(state, message)
       case 'wake':
+        if (state.role === 'leader' && !state.quiesced) return onMissed(state, message.from)
         return onWake(state, message)
       case 'readIndexReply':
         return onReadIndexReply(state, message)

@@ -15,6 +15,9 @@
  * WAIT4  Bytes of large messages are a sign of life, because heartbeats and their answers share the
  *       connection with them. A follower tells its leader that they arrive. They may belong to
  *       another group, so they keep a follower from campaigning only for a limited time.
+ * WAIT5  In a hidden tab, a leader's heartbeats can be further apart than a member waits. A member
+ *       that cannot replace it sends `wake`: a learner at once, a voter when its pre-vote has found
+ *       no majority in half a timeout. The leader answers with a heartbeat, and waits for no tick.
  */
 import type { PeerId } from '../base/ids.ts'
 import type { State } from './state.ts'

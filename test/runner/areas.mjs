@@ -25,7 +25,7 @@ export const areas = {
   network: 'mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines slow-clients',
   package: 'package built-worker runtimes',
   presence: 'presence',
-  raft: 'raft snapshot pitfalls membership simulation/cluster simulation/mutations quiescence',
+  raft: 'raft snapshot pitfalls membership simulation/cluster simulation/mutations quiescence throttled-leader',
   releases: 'released levels level-2 upgrade',
   rooms: 'room merge\\b share\\b sharing link\\b join',
   simulator: 'unit/simulation plans trace own-tests simulation/platform simulation/faults simulate workloads',
