@@ -96,3 +96,14 @@ export async function holdRoom(room: string, names: readonly string[]): Promise<
     await new Promise(opened => indexedDB.open(slot).addEventListener('success', opened))
   }
 }
+
+/** Terminates a worker so long after its first write to the list of slots. */
+export async function interruptListWriter(afterMs: number): Promise<string> {
+  const worker = new Worker(new URL('./list-worker.ts', import.meta.url), { type: 'module' })
+  const outcome = await new Promise<string>(resolve => {
+    worker.onmessage = ({ data }) => setTimeout(resolve, afterMs, data)
+    setTimeout(resolve, 20_000, 'blocked')
+  })
+  worker.terminate()
+  return outcome
+}

@@ -25,6 +25,11 @@ for (const [what, setup] of [
   })
 }
 
+test('a worker that is terminated leaves the list of slots usable @webkit', async ({ newTab, sources }) => {
+  const page = openingPage(await newTab(sources))
+  for (let n = 0; n < 100; n++) expect(await page.interruptListWriter(n % 20)).toBe('written')
+})
+
 test('an isolated page opens, with or without SharedArrayBuffer @webkit', async ({ newTab, serve }) => {
   const tab = await newTab(await serve(startPageServer({ isolated: true })))
   expect(await tab.run(() => crossOriginIsolated)).toBe(true)

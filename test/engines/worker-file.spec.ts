@@ -192,6 +192,25 @@ test('writes around unloads that are cancelled are all stored @everywhere', asyn
   expect(await tab.run(async () => (await db.status()).storage.keys)).toBe(41)
 })
 
+test('a reload amid reads and writes of the disk leaves the storage usable @webkit', async ({ newTab }) => {
+  const tab = await newTab((await serveApp()).url)
+  const options = { name: 'app', cacheBytes: 2 ** 20 }
+  await visits(tab, options)
+  await tab.run(async () => {
+    await Promise.all(Array.from({ length: 2000 }, (_, n) => db.put(['note', n], 'x'.repeat(2000))))
+  })
+  for (let visit = 2; visit <= 20; visit++) {
+    await tab.run(async () => {
+      const repeat = (call: (n: number) => Promise<unknown>, n: number): Promise<void> =>
+        call(n).then(() => void repeat(call, (n + 37) % 2000).catch(() => {}))
+      const readers = [0, 500, 1000, 1500].map(first => repeat(n => db.get(['note', n]), first))
+      await Promise.all([...readers, repeat(n => db.put('last', n), 0)])
+    })
+    await tab.reload()
+    expect(await visits(tab, options)).toBe(visit)
+  }
+})
+
 test('a separate tab gets its slot back although its last checkpoint is slow @chromium', async ({ newTab }) => {
   const { url, assets } = await serveApp()
   const slowDisk = `import './${workersIn(assets)[0]}'

@@ -18,8 +18,9 @@ export function transact<T>(
         const requests = ask(transaction.objectStore(store))
         transaction.oncomplete = () => resolve(requests)
         transaction.onabort = () => reject(transaction.error)
-        // It now ends without its page, which may be frozen or cached next.
-        transaction.commit()
+        // It now ends without its page, which may be frozen or cached next. If WebKit terminates a
+        // worker after this call, the transaction may never end.
+        if ('document' in globalThis) transaction.commit()
       } catch (error) {
         reject(error)
       }

@@ -50,12 +50,20 @@ export type ReadTransaction = IDBPTransaction<Schema, Store[], 'readonly'>
 
 const version = 1
 
+/** A worker has no `navigator.vendor`. Chromium names WebKit too, but Chrome on iOS is `CriOS`. */
+const isWebKit = (): boolean => /AppleWebKit(?!.*Chrome\/)/.test(navigator.userAgent)
+
 export class Connection {
   readonly name: string
   /** Set once the connection has been lost. */
   lost: HarmonyError | undefined
   private readonly db: IDBPDatabase<Schema>
   private readonly stopListening: () => void
+  /**
+   * In WebKit, each transaction waits for the one before it. If a worker ends with two under way,
+   * as at a reload, one may block the database for every later page (WebKit bug 324094).
+   */
+  private queue: Promise<unknown> | undefined = isWebKit() ? Promise.resolve() : undefined
 
   private constructor(name: string, db: IDBPDatabase<Schema>) {
     this.name = name
@@ -110,7 +118,23 @@ export class Connection {
    * Writes all or nothing; durable when it resolves to undefined. `run` need not await its
    * requests.
    */
-  async write(
+  write(stores: Store[], run: (transaction: WriteTransaction) => Promise<void>): Promise<HarmonyError | undefined> {
+    return this.inTurn(() => this.writeNow(stores, run))
+  }
+
+  /** @throws HarmonyError */
+  read<T>(stores: Store[], run: (transaction: ReadTransaction) => Promise<T>): Promise<T> {
+    return this.inTurn(() => this.readNow(stores, run))
+  }
+
+  private inTurn<T>(transact: () => Promise<T>): Promise<T> {
+    if (this.queue === undefined) return transact()
+    const result = this.queue.then(transact)
+    this.queue = result.catch(() => {})
+    return result
+  }
+
+  private async writeNow(
     stores: Store[],
     run: (transaction: WriteTransaction) => Promise<void>,
   ): Promise<HarmonyError | undefined> {
@@ -137,10 +161,13 @@ export class Connection {
     return aborted === undefined ? undefined : this.failure(aborted, 'writing')
   }
 
-  /** @throws HarmonyError */
-  async read<T>(stores: Store[], run: (transaction: ReadTransaction) => Promise<T>): Promise<T> {
+  private async readNow<T>(stores: Store[], run: (transaction: ReadTransaction) => Promise<T>): Promise<T> {
     try {
-      return await waitingFor('indexeddb', run(endingWithPage(this.db.transaction(stores, 'readonly'))))
+      const transaction = endingWithPage(this.db.transaction(stores, 'readonly'))
+      const result = waitingFor('indexeddb', run(transaction))
+      // The transaction is still under way after its last answer.
+      if (this.queue !== undefined) await Promise.allSettled([result, transaction.done])
+      return await result
     } catch (cause) {
       throw this.failure(cause, 'reading')
     }
