@@ -180,14 +180,12 @@ test.describe('failures', () => {
   test('open does not wait forever for a foreign worker', async ({ context }) => {
     const page = await tab(context)
     await page.clock.install()
-    let outcome: unknown
-    const opening = call(page, 'startFailing', fleeting, 'silent').then(failure => {
-      outcome = failure
-    })
-    // Advances the clock by half a minute whenever `open` starts to wait, until it gives up.
-    while (outcome === undefined) await page.clock.runFor(31_000)
-    await opening
-    expect(outcome).toMatch(/^VALIDATION: .*does not answer/)
+    const started = page.waitForEvent('worker')
+    const opening = call(page, 'startFailing', fleeting, 'silent')
+    // Until then, the scripts load in real time, and have a time limit of their own.
+    await started
+    await page.clock.runFor(31_000)
+    expect(await opening).toMatch(/^VALIDATION: .*does not answer/)
   })
 
   test('leaving the page closes the database', async ({ context }) => {

@@ -40,6 +40,7 @@ test('the site has the path, the search and the linked code', async ({ page }) =
   await page.getByRole('searchbox').fill('latch coupling')
   await page.getByRole('link', { name: 'Mechanisms > Latches' }).click()
   await page.getByRole('link', { name: 'latched-pages.ts' }).click()
+  await expect(page.locator('main h1')).toContainText('latched-pages.ts')
   await expect(page.locator('main pre')).toContainText('export')
 })
 
