@@ -32,6 +32,7 @@ import { Clients, type ClientsHost } from './clients/clients.ts'
 import { Forwarding } from './clients/forwarding.ts'
 import type { PostResult } from './clients/writes.ts'
 import { Comparison } from './comparison.ts'
+import type { Repair } from './life/view.ts'
 import type { Links } from './links.ts'
 import { marginMs, stretchedMs } from './margin.ts'
 import {
@@ -97,11 +98,8 @@ export interface GroupHost {
   onSnapshotRefused(problem: string): void
   /** The storage returned damaged data to a client. */
   damaged(error: HarmonyError): void
-  /**
-   * The state differs from that of the leader.
-   * @param isOutdated The leader has what this peer has lost.
-   */
-  diverged(error: HarmonyError, isOutdated?: boolean): void
+  /** The state differs from that of the leader. */
+  diverged(error: HarmonyError, repair: Repair): void
   /** The history contradicts that of the room. See `AncestryHost`. */
   forked(isRedundant: boolean): void
   onFatal(error: unknown): void
@@ -201,7 +199,7 @@ export class Group {
       refusalOf: command => host.witness?.refusalOf(command) ?? (host.admits(command, this) ? undefined : 'not-leader'),
       returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
     })
-    this.comparison = new Comparison(error => host.diverged(error))
+    this.comparison = new Comparison(error => host.diverged(error, 'none'))
   }
 
   /** The store holds a user key of this group, or once did. */
@@ -377,7 +375,7 @@ export class Group {
         if (this.host.witness?.admits(message.message) === false) return
         this.host.traceReceived?.(message.message, this.id)
         if (message.message.type === 'appendReply' && !message.message.ok) this.tellSize(replica, from)
-        return this.lost(replica.step(message.message))
+        return this.lost(replica.step(message.message), from)
       case 'snapshotAsk':
         return replica.snapshotAsked(from, message.ask)
       case 'snapshotPiece':
@@ -485,12 +483,14 @@ export class Group {
     })
   }
 
-  private lost(loser: Loser | undefined): void {
+  private lost(loser: Loser | undefined, leader: PeerId): void {
     if (loser === undefined) return
     if (loser === 'leader') return this.host.forked(false)
     const message =
       'this peer lacks log entries that it had confirmed: its files are an old copy, or its disk has lost what was written.'
-    this.host.diverged(new HarmonyError('CORRUPT', message), true)
+    // Only FORK3 shows that the remaining entries are those of the leader.
+    const repair = this.host.links.checksAncestry(leader) ? 'new-id' : 'new-store'
+    this.host.diverged(new HarmonyError('CORRUPT', message), repair)
   }
 
   private send(message: Message): void {

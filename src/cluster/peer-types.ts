@@ -106,6 +106,8 @@ export interface PeerJoin {
    * joined and caught up.
    */
   readonly background?: boolean | undefined
+  /** It replaces a join that held requests back until the room is found, and holds them too. */
+  readonly keepsSeeking?: boolean | undefined
 }
 
 /** See `ClusterStatus.waitingFor`. */

@@ -26,7 +26,7 @@ import { Group, type SharedHost } from './group.ts'
 import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
 import { decodeHome, roomHash } from './life/home.ts'
 import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
-import type { Failure, View } from './life/view.ts'
+import type { Failure, Repair, View } from './life/view.ts'
 import { Links } from './links.ts'
 import { Lockout, movedError } from './lockout.ts'
 import { VoteCheck } from './lost-vote.ts'
@@ -362,7 +362,7 @@ export class Peer {
     return noQuorumError({ id: this.id, links: this.links, configuration, maybeCommitted }, this.voteCheck.verdict)
   }
 
-  private get holdsRequests(): boolean {
+  get holdsRequests(): boolean {
     return holdsRequests(this.host.state(), this.vitals)
   }
 
@@ -492,7 +492,7 @@ export class Peer {
   /** Flushes and closes the storage. Requests in flight fail with CLOSED. */
   close(done: Done): void {
     if (this.end !== undefined) return closeStore(this.store, done)
-    this.end = { error: new HarmonyError('CLOSED', 'the database is closed; open it again'), isSpare: false }
+    this.end = { error: new HarmonyError('CLOSED', 'the database is closed; open it again'), repair: 'none' }
     this.ticker.stop()
     const why = 'the database was closed before the answer came'
     const closed = (sent: boolean): HarmonyError => new HarmonyError('CLOSED', why, { maybeCommitted: sent })
@@ -505,9 +505,9 @@ export class Peer {
   }
 
   /** Stops at once and for good; the store stays open. All waiting requests fail with `why`. */
-  stop(why: HarmonyError, isSpare = false): void {
+  stop(why: HarmonyError, repair: Repair = 'none'): void {
     if (this.end !== undefined) return
-    this.end = { error: why, isSpare }
+    this.end = { error: why, repair }
     this.ticker.stop()
     this.replica?.stop()
     this.witness.close()
@@ -522,22 +522,27 @@ export class Peer {
 
   // Failures
 
-  /**
-   * The storage or the state cannot be trusted. To the other members this looks like a crash.
-   * @param isSpare A new member may take this peer's place, and gets the data from the others.
-   */
-  fail(error: unknown, isSpare = !this.isForked && this.clusterNote.isSpare()): void {
+  /** The storage or the state cannot be trusted. To the other members this looks like a crash. */
+  fail(error: unknown, repair: Repair = !this.isForked && this.clusterNote.isSpare() ? 'new-store' : 'none'): void {
     if (this.end !== undefined) return
-    this.stop(fatalError(error), isSpare)
+    this.stop(fatalError(error), repair)
     this.host.onView()
+  }
+
+  /**
+   * A store from before the others could lead is not kept. It may have no members at all, or a
+   * space in which this peer has elected itself.
+   */
+  private diverged(error: HarmonyError, repair: Repair): void {
+    this.fail(error, repair === 'new-id' && !this.clusterNote.isSpare() ? 'new-store' : repair)
   }
 
   /** FORK5 */
   forked(isRedundant: boolean): void {
     if (this.end !== undefined || this.isForked) return
     // The verdict of one group says nothing about the writes in other spaces.
-    if (isRedundant && this.store.groups.opened.length === 0) return this.fail(forkFailure(true), true)
-    if (isUnattended(this.host.state())) return this.fail(forkFailure(false), false)
+    if (isRedundant && this.store.groups.opened.length === 0) return this.fail(forkFailure(true), 'new-store')
+    if (isUnattended(this.host.state())) return this.fail(forkFailure(false), 'none')
     this.closeLinks()
     this.cluster = clusterId(this.id)
     for (const { clients } of this.groups) clients.failAll(sent => forkError('NO_QUORUM', sent))
@@ -693,7 +698,7 @@ export class Peer {
       heldIn: (...asked) => this.spaces.heldIn(...asked),
       onSnapshotRefused: message => options.onEvent({ type: 'snapshotRefused', message }),
       damaged: error => this.damaged(error),
-      diverged: (error, isOutdated = false) => this.fail(error, isOutdated),
+      diverged: (error, repair) => this.diverged(error, repair),
       forked: isRedundant => this.forked(isRedundant),
       onFatal: error => this.fail(error),
       onChange: () => this.changed(),
@@ -730,9 +735,9 @@ export class Peer {
     // This peer is a copy of a running one, so it must send nothing more.
     if (error.code === 'LOCKED') {
       // The witness has all commits and the only vote, so the copy can start as a new device.
-      if (this.replica?.isWitnessed !== true || this.isForked) return this.fail(error, false)
+      if (this.replica?.isWitnessed !== true || this.isForked) return this.fail(error, 'none')
       const message = 'another device runs with a copy of this store, so this one joins again with a new id'
-      return this.fail(new HarmonyError('LOCKED', message), true)
+      return this.fail(new HarmonyError('LOCKED', message), 'new-id')
     }
     this.options.onEvent({ type: 'error', error })
     // Where members can be met, the secret is right, and a stranger cannot end the join.

@@ -262,6 +262,8 @@ export interface CoreJoin {
   readonly timeoutMs?: number | undefined
   /** See `PeerJoin.background`. */
   readonly background?: boolean | undefined
+  /** See `PeerJoin.keepsSeeking`. */
+  readonly keepsSeeking?: boolean | undefined
 }
 
 export type CoreShare = Pick<CoreJoin, 'signaling' | 'rtc' | 'tcp' | 'compress' | 'role'>

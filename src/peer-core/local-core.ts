@@ -448,6 +448,7 @@ export class LocalCore extends LocalSpace implements Core {
           bootstrap,
           onConflict,
           background,
+          keepsSeeking: options.keepsSeeking,
           levelMax,
         },
         error => done(withOutages(this.peer.witness.explain(error), this.peer.links.troubles)),

@@ -11,6 +11,9 @@
  * INVITE5  With `merge` or `discard-local`, such a join ends a conflict in the room, or is rejected
  *       (ROOM15). `open` does so only for a peer without other members: all devices of an app
  *       pass the same options.
+ * INVITE6  A new device that seeks its room commits nothing alone, also if another join takes over
+ *       the search. Its pending drafts are for the room to decide. If that join fails, the device
+ *       leaves the room, as after any failed join.
  */
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { generateSecret } from '../base/secret.ts'
@@ -159,8 +162,7 @@ export class Room {
     if (isLooking && (isAwaited || join.onConflict !== stay.join.onConflict)) {
       // Nothing has happened yet, so the caller's join takes its place, with its options and
       // limits.
-      await Promise.all([this.host.leave(), this.join(join)])
-      return
+      return this.replaceSearch(join)
     }
     if (isAwaited) await stay.joined
     const mustDecide = (): boolean => join.onConflict !== 'fail' && this.isStranded
@@ -183,6 +185,12 @@ export class Room {
     const validMs = onConflict === 'merge' ? Number.POSITIVE_INFINITY : linkingMsMax.answered
     this.decided = { join, onConflict, untilMs: this.host.platform.clock.now() + validMs }
     this.applyDecision()
+  }
+
+  /** INVITE6. The leave and the join are made in one turn, so that no write gets between them. */
+  async replaceSearch(join: CoreJoin): Promise<void> {
+    const keepsSeeking = this.host.life.peer.holdsRequests
+    await Promise.all([this.host.leave(), this.join({ ...join, keepsSeeking })])
   }
 
   /** INVITE5. Right after an opening or a recovery, the other cluster is not linked yet. */

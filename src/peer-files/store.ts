@@ -104,13 +104,16 @@ export function openStore(options: StoreOptions, done: Completion<Store>): void 
 }
 
 /**
- * Opens the store of a peer that is no voter, and gives it a new identity in one atomic write. The
- * log and the term stay. So does a vote for the old id, which now counts as one for another peer.
+ * Opens a store, and gives it a new identity in one atomic write. No configuration lists the new
+ * id, so no leader counts on what it has confirmed. The log and the term stay. So does a vote for
+ * the old id, which now counts as one for another peer.
  */
 export function openWithNewId(options: StoreOptions, done: Completion<Store>): void {
   openStore(options, opened => {
     if (!opened.ok) return done(opened)
-    const store = { ...opened.value, identity: makeIdentity(randomBytes(options.platform.random, 32)) }
+    const identity = makeIdentity(randomBytes(options.platform.random, 32))
+    const repairs = [...opened.value.repairs, `this peer keeps its data, and rejoins as the new member ${identity.id}`]
+    const store = { ...opened.value, identity, repairs }
     writeSuperblock(store, store.superblock.sharedWith, error => {
       if (error === undefined) done({ ok: true, value: store })
       else closeFiles(store, () => done({ ok: false, error }))

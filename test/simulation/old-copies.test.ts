@@ -5,6 +5,7 @@
 import { expect, it } from 'vitest'
 import { World } from '../../platform/simulation/world.ts'
 import { agree } from './left-behind.ts'
+import { type Device, MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
 import { type Host, hosts } from './simulated-host.ts'
 
 /** A room in which `chosen` misses the newer writes, because it runs on its old files again. */
@@ -35,6 +36,65 @@ it('a follower without what it had confirmed becomes a new member', () => {
   expect(chosen.status.id).not.toBe(id)
   expect(world.runUntil(() => agree(all), 20_000)).toBe(true)
   expect(chosen.get('k')).toBe('new 9')
+})
+
+it.each([
+  ['this build', 'the log'],
+  ['this build', 'a snapshot'],
+  ['0.4', 'the log'],
+  ['0.4', 'a snapshot'],
+])('such a follower shows its old data until it catches up with %s by %s', async (release, way) => {
+  const build = release === '0.4' ? await releasedBuild(release) : thisBuild
+  const room = new MixedRoom(1)
+  const { cluster } = room
+  const [leader, other, chosen] = await room.start([build, build, thisBuild])
+  const spacesOf = ({ db }: Device) => [db, db.space('notes')]
+  const write = (value: string) => cluster.run(Promise.all(spacesOf(leader).map(space => space.put('k', value))))
+  const read = (consistency: 'local' | 'linearizable') =>
+    cluster.run(Promise.all(spacesOf(chosen).map(space => space.get('k', { consistency }))))
+  await write('old')
+  await cluster.advance(3000)
+  const { id } = chosen
+  const { disk } = room.device().process
+  disk.copyFrom(chosen.process.disk)
+  await write('new')
+  await cluster.advance(1000)
+  if (way === 'a snapshot') for (const { core } of [leader, other]) await cluster.run(core.compact())
+  chosen.crash()
+  chosen.process.disk.copyFrom(disk)
+  await expect(chosen.start(thisBuild)).rejects.toMatchObject({ code: 'CORRUPT' })
+  await room.until('the repair', () => chosen.id !== id)
+  expect(chosen.events).toContainEqual({ type: 'repaired', message: expect.stringContaining(chosen.id) })
+  expect(await read('local')).toEqual(['old', 'old'])
+  chosen.crash()
+  await chosen.open(thisBuild)
+  expect(await read('local')).toEqual(['old', 'old'])
+
+  await cluster.run(chosen.enter())
+  await cluster.advance(60_000)
+  // The two that remain need the vote of the new member.
+  leader.crash()
+  await cluster.advance(10_000)
+  expect(await read('linearizable')).toEqual(['new', 'new'])
+})
+
+it('a voter whose copy is from before its first join becomes a new member', async () => {
+  const room = new MixedRoom(1)
+  const { cluster } = room
+  const [leader] = await room.start([thisBuild, thisBuild])
+  await cluster.run(leader.db.put('k', 'new'))
+  const chosen = await room.device().open(thisBuild)
+  await chosen.close()
+  const { disk } = room.device().process
+  disk.copyFrom(chosen.process.disk)
+  await chosen.start(thisBuild)
+  await cluster.advance(3000)
+  chosen.crash()
+  chosen.process.disk.copyFrom(disk)
+  await expect(chosen.start(thisBuild)).rejects.toMatchObject({ code: 'CORRUPT' })
+  await cluster.advance(1000)
+  await cluster.run(chosen.enter())
+  expect(await cluster.run(chosen.db.get('k'))).toBe('new')
 })
 
 it('a follower that was recovered before it could become a new member keeps its data', () => {

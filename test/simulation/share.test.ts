@@ -1,7 +1,10 @@
 /** Rooms by link: the INVITE rules of `peer-core/room.ts`. */
 import { expect, test } from 'vitest'
+import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
+import type { Mutator } from '../../src/api/types.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
+import { joinOnOpen } from '../../src/database/joins.ts'
 
 const via = 'wss://app.example/signal'
 
@@ -165,3 +168,32 @@ test('INVITE4 a member that joins again with a short limit stays in its room', a
   await cluster.run(phone.db.cluster.join(link, { onConflict: 'merge', timeoutMs: 500 }))
   expect(phone.db.cluster.status().room).toBe(decodeLink(link).room)
 })
+
+test.each(['the same link', 'the link of a move'])(
+  'INVITE6 a new device that seeks its room commits nothing alone when it joins by %s',
+  async which => {
+    const { cluster, laptop, link } = await shared('seeking')
+    const book: Mutator<string> = async (tx, name) => {
+      if ((await tx.get('seat')) !== undefined) throw new Error('the seat is taken')
+      tx.put('seat', name)
+    }
+    const tablet = cluster.peer('tablet', { mutators: { book } })
+    const db = await tablet.open()
+    cluster.isolate('tablet')
+    await cluster.run(joinOnOpen(coreOf(tablet), link, true))
+    const before = db.mutate.book('bob').committed.catch(String)
+    await cluster.run(laptop.db.put('seat', 'ada'))
+    const next = which === 'the same link' ? link : await cluster.run(laptop.db.cluster.move())
+    const joined = db.cluster.join(next)
+    await cluster.advance(3000)
+    const during = db.mutate.book('cy').committed.catch(String)
+    await cluster.advance(8000)
+    expect(await cluster.run(db.get('seat', { consistency: 'local' }))).toBeUndefined()
+
+    cluster.heal()
+    await cluster.run(joined)
+    for (const outcome of [before, during]) expect(await cluster.run(outcome)).toMatch('the seat is taken')
+    expect(await cluster.run(db.get('seat'))).toBe('ada')
+    expect(await cluster.run(db.cluster.share())).toBe(next)
+  },
+)

@@ -235,7 +235,7 @@ export type Job =
   | { readonly type: 'opening'; readonly full: FullDisk }
   /** The same, but the peer becomes the only member of a new cluster (`peer-files/recover.ts`). */
   | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId }
-  /** Reopens a copied store under a new id. The peer then asks for admission (ROOM4). */
+  /** Reopens a copied or restored store under a new id. The peer asks for admission (ROOM4). */
   | { readonly type: 'renaming' }
   /** Tests whether the disk has space again. */
   | { readonly type: 'probing'; readonly full: FullDisk }
@@ -516,7 +516,7 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       if (error === undefined) return go(machine, outside)
       if (error.code !== 'QUOTA') return stop(machine, error)
       // Without damage, the old files are sound and still there.
-      if (job.damage === undefined) return fail(machine, { error, isSpare: false })
+      if (job.damage === undefined) return fail(machine, { error, repair: 'none' })
       refuseJoin(machine, error)
       return go(machine, {
         type: 'blocked',
@@ -524,12 +524,12 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
         job: { ...job, failures: job.failures + 1 },
       })
     case 'renaming':
-      return error === undefined ? go(machine, outside) : fail(machine, { error, isSpare: false })
+      return error === undefined ? go(machine, outside) : fail(machine, { error, repair: 'none' })
     case 'recovering': {
       const { desired, view } = machine
       answer(machine, 'recover', error, ({ id }) => id === job.caller)
       // The files did not open, or the new peer has failed already.
-      if (view.failure !== undefined) return fail(machine, { error: error ?? view.failure.error, isSpare: false })
+      if (view.failure !== undefined) return fail(machine, { error: error ?? view.failure.error, repair: 'none' })
       // The new cluster owns the room, even if the old majority comes back.
       if (error === undefined && desired.type === 'room' && !isWaiting(machine, 'join'))
         machine.desired = { ...desired, options: { ...desired.options, bootstrap: 'settled' } }
@@ -653,16 +653,16 @@ function leaveAsForked(machine: Machine, { type, visit }: InRoom): void {
 // Failures
 
 /** The peer has stopped. After a full disk or repairable damage, another peer replaces it. */
-function fail(machine: Machine, { error, isSpare }: Failure): void {
+function fail(machine: Machine, { error, repair }: Failure): void {
   const isOver = machine.role === 'adopted' || (machine.desired.type === 'closed' && !isWaiting(machine, 'leave'))
-  const isCopy = error.code === 'LOCKED' && isSpare
-  const isRepairable = isCopy || error.code === 'QUOTA' || (error.code === 'CORRUPT' && isSpare)
+  const isCopy = error.code === 'LOCKED' && repair === 'new-id'
+  const isRepairable = isCopy || error.code === 'QUOTA' || (error.code === 'CORRUPT' && repair !== 'none')
   if (isOver || !isRepairable) return stop(machine, error)
   machine.effects.push({ type: 'report', as: 'paused', error })
   const { desired } = machine
   if (desired.type === 'room' && outlastsRepair(machine, desired.options)) answer(machine, 'join', undefined)
-  if (isCopy) return go(machine, { type: 'renaming' })
-  refuseJoin(machine, error)
+  if (!isCopy) refuseJoin(machine, error)
+  if (repair === 'new-id') return go(machine, { type: 'renaming' })
   if (error.code === 'CORRUPT')
     return go(machine, { type: 'replacing', what: 'store', into: machine.view.cluster, damage: error, failures: 0 })
   go(machine, { type: 'opening', full: { why: error, failures: fullDiskIn(machine.phase)?.failures ?? 0 } })
@@ -706,7 +706,7 @@ function enter(machine: Machine, given: DesiredRoom): void {
   const isCreator = options.bootstrap === false && isAtHome(view.home, room)
   // A creator that may discard its data must not take writes before it has looked for the others.
   const mayLoseWrites = isCreator && !hasMovedOrLeft(origin) && view.hasData && options.onConflict === 'discard-local'
-  const isSeeking = inBackground && options.bootstrap === false && !mayLoseWrites
+  const isSeeking = (inBackground || options.keepsSeeking === true) && options.bootstrap === false && !mayLoseWrites
   const visit: Visit = { desired, sinceMs: now, origin, inBackground, isCreator, isSeeking, reported: [] }
   machine.effects.push({ type: 'openLinks', options })
   if (origin === 'admitting') return go(machine, asking(machine, visit))

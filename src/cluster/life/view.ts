@@ -10,11 +10,17 @@ import { isSuccessor } from '../../peer-files/lineage.ts'
 import type { Membership, PeerHealth } from '../peer-types.ts'
 import type { Home } from './home.ts'
 
+/**
+ * How a new member may take the place of a peer that has stopped.
+ * - `new-store`: it starts empty. The other voters have all that was acknowledged, and can lead.
+ * - `new-id`: it keeps the store, and catches up from there.
+ */
+export type Repair = 'none' | 'new-store' | 'new-id'
+
 /** Why a peer has stopped. */
 export interface Failure {
   readonly error: HarmonyError
-  /** The other voters have all that was acknowledged, and can lead without this peer. */
-  readonly isSpare: boolean
+  readonly repair: Repair
 }
 
 /** The witness of the room has answered. */

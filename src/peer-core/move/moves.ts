@@ -259,7 +259,10 @@ export class Moves {
       return host.report(error)
     }
     const wasAbandoned = peer.lockout.isAbandoned
-    await this.leaveFor(() => room.join(join), rememberedOf(join, link)).catch(error => {
+    const remembered = rememberedOf(join, link)
+    const isSeeking = peer.holdsRequests && !peer.isForked
+    const joining = isSeeking ? this.seekInstead(join, remembered) : this.leaveFor(() => room.join(join), remembered)
+    await joining.catch(error => {
       if (peer.cluster === this.told) peer.lockout.setAbandoned(wasAbandoned)
       throw error
     })
@@ -268,12 +271,7 @@ export class Moves {
   /** Leaves the old room without a word to it. After a crash, the remembered link goes on. */
   private async leaveFor(enter: () => Promise<void>, remembered: Remembered): Promise<void> {
     const { room, host } = this
-    const { peer } = host.life
-    // A newcomer that has not found the old room goes on with its own data.
-    if (this.home.standing !== 'none') {
-      this.told = peer.cluster
-      peer.lockout.setAbandoned(true)
-    }
+    this.abandon()
     this.leaving = room.file.save(remembered).then(() => host.leave())
     try {
       await this.leaving
@@ -281,6 +279,20 @@ export class Moves {
       this.leaving = undefined
     }
     return enter()
+  }
+
+  /** The same for a device that is still seeking the old room (INVITE6). */
+  private async seekInstead(join: CoreJoin, remembered: Remembered): Promise<void> {
+    this.abandon()
+    await Promise.all([this.room.file.save(remembered), this.room.replaceSearch(join)])
+  }
+
+  private abandon(): void {
+    // A newcomer that has not found the old room goes on with its own data.
+    if (this.home.standing === 'none') return
+    const { peer } = this.host.life
+    this.told = peer.cluster
+    peer.lockout.setAbandoned(true)
   }
 
   leave(): Promise<void> {

@@ -11,7 +11,7 @@ it.each([...usualScenes, ...(process.env.DEEP === '1' ? allScenes : [])])('%s', 
 
 it('the scenes reach every phase', () => {
   expect([...reached].sort().join(' ')).toBe(
-    'asking blocked catchingUp closed closing departing looking member opening outside paused probing recording recovering replacing saving stopped',
+    'asking blocked catchingUp closed closing departing looking member opening outside paused probing recording recovering renaming replacing saving stopped',
   )
 })
 

@@ -37,7 +37,7 @@ function member() {
   return peer
 }
 
-const stops = { failure: { error: quota, isSpare: false } }
+const stops = { failure: { error: quota, repair: 'none' as const } }
 const runs = { failure: undefined }
 
 it('LIFE8 a leave stands when the join after it is refused', () => {
@@ -57,7 +57,7 @@ it('LIFE8 a leave stands when the join after it is refused', () => {
 it('a recovery that cannot open the files on a full disk does not stop the database for good', () => {
   const { tell, answers } = member()
   expect(tell({ type: 'recover', id: 2 })).toBe('recovering')
-  const stopped = { failure: { error: new HarmonyError('CLOSED', ''), isSpare: false } }
+  const stopped = { failure: { error: new HarmonyError('CLOSED', ''), repair: 'none' as const } }
   expect(tell({ type: 'done', error: quota }, stopped)).toBe('opening')
   expect(answers).toEqual(['1 ok', '2 QUOTA'])
   expect(tell({ type: 'done' }, runs)).toBe('paused')

@@ -14,7 +14,7 @@ import {
   type State,
   standingIn,
 } from '../../../src/cluster/life/machine.ts'
-import type { Failure } from '../../../src/cluster/life/view.ts'
+import type { Failure, Repair } from '../../../src/cluster/life/view.ts'
 import type { PeerJoin } from '../../../src/cluster/peer-types.ts'
 import {
   advert,
@@ -157,7 +157,7 @@ export function exploreOne(scene: Scene): Found {
         return
       }
       case 'stop':
-        world.failure ??= { error: effect.why, isSpare: false }
+        world.failure ??= { error: effect.why, repair: 'none' }
         return unlink(world)
       case 'closeLinks':
         return unlink(world)
@@ -245,8 +245,8 @@ export function exploreOne(scene: Scene): Found {
   }
 
   /** The peer stops, and nobody can be told of a leave any more. */
-  function fail(world: World, error: HarmonyError, isSpare = false): void {
-    world.failure ??= { error, isSpare }
+  function fail(world: World, error: HarmonyError, repair: Repair = 'none'): void {
+    world.failure ??= { error, repair }
     world.calls = world.calls.map(one => ({ ...one, mustDepart: false }))
     unlink(world)
   }
@@ -262,6 +262,9 @@ export function exploreOne(scene: Scene): Found {
     } else if (job.type === 'opening') {
       restart(started(scene.role, world.disk).disk)
       world.isPaused = true
+    } else if (job.type === 'renaming') {
+      restart(world.disk)
+      Object.assign(world, { hasLeader: false, hasAsked: false, isPaused: false })
     } else if (job.type === 'recovering') {
       restart({ ...world.disk, membership: 'alone', cluster: 5 })
       world.isPaused = false
@@ -329,10 +332,15 @@ export function exploreOne(scene: Scene): Found {
     if (world.failure !== undefined || job?.type === 'closing') return all
     for (const error of [errors.quota, errors.corrupt]) {
       add(error.code, next => {
-        fail(next, error, disk.membership === 'shared')
+        fail(next, error, disk.membership === 'shared' ? 'new-store' : 'none')
         tell(next, { type: 'tick' })
       })
     }
+    if (world.hasLinks && disk.membership === 'shared')
+      add('it is an old copy', next => {
+        fail(next, errors.corrupt, 'new-id')
+        tell(next, { type: 'tick' })
+      })
     return all
   }
 
