@@ -49,8 +49,8 @@ export function layerOf<C extends CollectionDefinitions>(
       draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
     fields: () => encodeFields(declared),
     draftDocuments: draftDocuments(recent),
-    draftTargets() {
-      recent.start()
+    draftTargets(mayBeDrafted) {
+      recent.start(mayBeDrafted)
       return (collection, ...draft) => {
         const definition = declared.find(({ name }) => name === collection)
         return definition && targetOf(definition, recent, ...draft)

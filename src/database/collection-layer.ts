@@ -68,12 +68,15 @@ export interface DocumentRef {
   readonly id: unknown
 }
 
+/** What a decided draft has done to a document. */
+export type DocumentOutcome = 'written' | 'deleted' | 'not created'
+
 export interface DraftDocuments {
   /** Another text for each document. */
   nameOf(document: DocumentRef): string
-  /** Whether it is among those that the page has seen last, also in a preview. */
+  /** Whether the page has seen it lately. A document that only a preview creates does not count. */
   wasSeen(document: DocumentRef): boolean
-  forget(name: string): void
+  settle(name: string, outcome: DocumentOutcome): void
   /** As `Digests.parts`. */
   partsOf(document: Fields): readonly number[]
   /** Returns them as they are stored, without a migration. @throws INVALID_KEY */
@@ -108,8 +111,11 @@ export interface CollectionLayer<C> {
   draftedArgument(collection: string, write: DraftedWrite, given: readonly unknown[]): DraftedArgument
   /** Encodes which fields the schemas declare, for a host. */
   readonly fields: () => Uint8Array
-  /** From this call on, the layer remembers the documents that the page has seen last. */
-  draftTargets(): DraftTargets
+  /**
+   * From this call on, the layer remembers the documents that the page has seen last.
+   * @param mayBeDrafted Whether a document that is read now may exist only in a preview.
+   */
+  draftTargets(mayBeDrafted: (name: string) => boolean): DraftTargets
   /** Loads what indexes and drafts need. Live queries cannot wait, and a page may go offline. */
   load?(hasDrafts?: boolean): Promise<void>
   readonly draftDocuments: DraftDocuments

@@ -184,7 +184,8 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       over: state =>
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
-    this.bases = new Bases(core, collections?.draftTargets(), this.previewHost)
+    const targets = collections?.draftTargets(name => this.screen?.mayBeDrafted(name) === true)
+    this.bases = new Bases(core, targets, this.previewHost)
     for (const draft of stored) this.index(this.callOf(draft, false))
     if (options.former !== undefined) options.former.onChange = () => this.tell()
     this.ready = Promise.resolve(this.current)
@@ -362,9 +363,12 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       const unsent = calls.filter(({ stored, isDecided }) => !isDecided && (stored?.serial ?? 0) > attempted)
       await this.refuseAll(unsent.map(({ stored }) => ({ draft: stored!, outcome })))
     }
-    const stored = when === 'now' ? refuse() : this.sender.between(refuse)
-    this.refusing = Promise.allSettled([this.refusing, stored]).then(() => {})
-    return stored
+    return this.beforeClose(when === 'now' ? refuse() : this.sender.between(refuse))
+  }
+
+  private beforeClose(refusing: Promise<void>): Promise<void> {
+    this.refusing = Promise.allSettled([this.refusing, refusing]).then(() => {})
+    return refusing
   }
 
   async onRead(drafts: readonly StoredDraft[]): Promise<void> {
@@ -544,6 +548,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
 
   /** @param version Of its commit. */
   private stopWaiting(call: Call, version?: number): void {
+    if (this.waiting.has(call)) this.dependencies.creators.delete(call)
     this.dependencies.onDecided(call)
     // Without drafts, a preview costs nothing, so there is no reason to put it off.
     if (this.waiting.has(call)) this.screen?.onDraft(call, version ?? 'gone', this.waiting.size === 1)
@@ -560,13 +565,12 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
   private call(mutator: string, args: unknown): Draft {
     if (this.isOver) throw databaseClosed()
-    const { random, elsewhere, outbox } = this.options
+    const { random, elsewhere } = this.options
     elsewhere?.assertOwner()
     const bytes = encodeArgument(args)
     const id = hexEncode(randomBytes(random, 16))
-    // Perhaps only this tab has shown that id. Another one would send the draft before its refusal.
-    const lock = this.dependencies.namesLostId(args) ? outbox.openings?.lock() : undefined
-    const adding = this.store(this.unconfirmed.mark({ id, mutator, args: bytes, ...(lock && { opening: lock.name }) }))
+    const endHold = this.dependencies.namesLostId(args) ? this.unconfirmed.hold() : undefined
+    const adding = this.store(this.unconfirmed.mark({ id, mutator, args: bytes }))
     // Its argument may be an id that an earlier draft has drawn.
     const added = Promise.all([adding, this.saved]).then(() => {})
     const call = new Call(this, { id, mutator, args: bytes }, added)
@@ -574,19 +578,16 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     this.index(call)
     this.unconfirmed.add(call)
     this.tell()
-    const release = () => lock?.release()
     adding.then(
       stored => {
         this.onStored(call, stored)
-        this.refuseIfDependent(call).then(release, release)
+        if (endHold === undefined) this.refuseIfDependent(call).catch(() => {})
         this.tell()
         this.sender.wake()
       },
-      error => {
-        release()
-        this.onRefused(id, `it could not be stored: ${error.message}`, error)
-      },
+      error => this.onRefused(id, `it could not be stored: ${error.message}`, error),
     )
+    endHold?.(() => this.beforeClose(Promise.allSettled([adding]).then(() => this.refuseIfDependent(call))))
     const run = this.previewHost.mutators.get(mutator)
     const declared = this.options.collections?.declared
     if (run && declared)
@@ -597,7 +598,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
   /** A new draft may depend on one that was decided before its call. */
   private async refuseIfDependent(call: Call): Promise<void> {
     const { dependencies } = this
-    if (dependencies.refusalOf(call, false) === undefined) return
+    if (call.isDecided || dependencies.refusalOf(call, false) === undefined) return
     await dependencies.untilSettled()
     const refusal = dependencies.refusalOf(call, false)
     if (refusal !== undefined) await this.refuseUnsent([call], refusal)

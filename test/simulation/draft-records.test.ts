@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, DatabaseEvent, Draft, Transaction } from '../../src/api/types.ts'
 import { createDatabase } from '../../src/assembly/create-database.ts'
+import { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
@@ -288,6 +289,19 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect(await send()).toEqual(['EXISTS', 'ok'])
     })
 
+    story(`D24 a document that replaces a refused ${name} on the screen is known`, async ({ open, sleep, stored }) => {
+      const { db, items, send } = await open()
+      create(db)
+      await sleep()
+      await db.draft.items.update('a', two).kept
+      await stored.insert({ id: 'a', ...eggs })
+      await sleep()
+      expect([await send(), items.current]).toMatchObject([['EXISTS', 'ABSENT'], [eggs]])
+      await sleep()
+      const again = [create(db), db.draft.items.update('a', milk)]
+      expect(await Promise.all(again.map(codeOf))).toEqual(['EXISTS', 'ok'])
+    })
+
     story(`D24 the drafts on a withdrawn ${name} are refused`, async ({ open, sleep, stored }) => {
       const { db, send } = await open()
       const created = create(db)
@@ -507,6 +521,114 @@ describe.each(['peer', 'member', 'guest'] as const)('the tabs of a %s', kind => 
       editor.db.draft.items.put({ ...editor.items.current![0]!, ...one })
       expect([await send('withdrawn'), await given.stored.count()]).toEqual([['ABORTED', 'ABSENT'], 0])
     })
+  })
+})
+
+describe.each(['member', 'guest'] as const)('a %s that reuses an id', kind => {
+  const story = storiesOf(kind)
+  type Scene = Awaited<ReturnType<typeof scene>>
+  type Past = (given: Scene, page: Awaited<ReturnType<Scene['open']>>) => Promise<unknown>
+
+  const withdrawn =
+    (create: (db: App) => Draft): Past =>
+    async ({ sleep }, { db, send }) => {
+      const created = create(db)
+      await sleep()
+      const withdrawing = created.withdraw()
+      await sleep(100)
+      await Promise.all([send(), withdrawing])
+    }
+  const pasts: Record<string, Past> = {
+    'a withdrawn insert': withdrawn(creators.insert),
+    'a withdrawn mutator': withdrawn(creators.mutator),
+    'a withdrawn put': withdrawn(db => db.draft.items.put({ id: 'a' })),
+    async 'a document that another user has deleted'({ stored, sleep }, { send }) {
+      await Promise.all([stored.insert({ id: 'a' }), send(), sleep()])
+      await stored.delete('a')
+    },
+    async 'a document that a mutator has deleted'(_, { db, send }) {
+      await send()
+      await creators.insert(db).committed
+      await db.mutate.drop('a').committed
+    },
+  }
+
+  const withoutList: Record<string, Past> = {
+    async 'a document that it has deleted directly'(_, { db, send }) {
+      await Promise.all([db.collections.items.insert({ id: 'a' }), send()])
+      await db.collections.items.delete('a')
+    },
+    async 'a document that it has found absent'({ stored, sleep }, { db, send }) {
+      await Promise.all([db.collections.items.insert({ id: 'a' }), send()])
+      await Promise.all([stored.delete('a'), sleep()])
+      await db.collections.items.get('a')
+    },
+    async 'a withdrawn put that a slow function has read'(given, page) {
+      page.db.live(['slow'], state => given.sleep(700).then(() => state.collections.items.find())).subscribe(() => {})
+      await given.sleep(5000)
+      await pasts['a withdrawn put']!(given, page)
+    },
+  }
+
+  for (const [title, past] of Object.entries({ ...pasts, ...withoutList }))
+    for (const pauseMs of [0, 2000])
+      story(`D24 of ${title} edits only its own document, after ${pauseMs} ms`, async given => {
+        const { open, sleep, line, stored } = given
+        const page = await open('ada', title in pasts)
+        await past(given, page)
+        await sleep()
+        line.cut()
+        const created = creators.insert(page.db)
+        if (pauseMs > 0) await sleep(pauseMs)
+        const updated = page.db.draft.items.update('a', milk)
+        await updated.kept
+        await stored.insert({ id: 'a', ...eggs })
+        await line.mend()
+        expect(await Promise.all([created, updated].map(codeOf))).toEqual(['EXISTS', 'ABSENT'])
+      })
+
+  story('D24 knows a document from find after its live query has ended', async ({ open, sleep, stored }) => {
+    const { db, send } = await open('ada', false)
+    const stop = db.collections.items.live().subscribe(() => {})
+    creators.insert(db)
+    await sleep()
+    stop()
+    await sleep(60_000)
+    await stored.insert({ id: 'a' })
+    await send()
+    await db.collections.items.find()
+    const again = [creators.insert(db), db.draft.items.update('a', milk)]
+    expect(await Promise.all(again.map(codeOf))).toEqual(['EXISTS', 'ok'])
+  })
+})
+
+describe('a lost id that only one tab knows', () => {
+  const story = storiesOf('member')
+
+  story('D23 has its draft refused by a closing right after the call', async ({ open, sleep }) => {
+    const { db, orders, send } = await open()
+    db.mutate.order(undefined)
+    await sleep()
+    const { id } = orders.current![0]!
+    await send()
+    db.draft.orders.delete(id)
+    await db.close()
+    expect((await open()).db.drafts.current).toMatchObject([{ state: 'refused', code: 'ABSENT' }])
+  })
+
+  story('D23 holds its draft back until the refusal is stored', async ({ open, sleep }) => {
+    const { db, orders, outbox, send } = await open()
+    db.mutate.order(undefined)
+    await sleep()
+    const { id } = orders.current![0]!
+    await send()
+    await (await open('ada', true, { tab: 1 })).send()
+    const { refuse } = outbox
+    outbox.refuse = () => Promise.reject(new HarmonyError('QUOTA', 'the disk is full'))
+    const code = codeOf(db.draft.orders.delete(id))
+    await sleep(30_000)
+    outbox.refuse = refuse
+    expect(await code).toBe('ABSENT')
   })
 })
 

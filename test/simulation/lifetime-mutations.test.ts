@@ -45,7 +45,7 @@ const breaches: readonly Breach[] = [
     fault: 'a draft is sent in the name of the last user',
     needs: ['shared devices', 'other-user', 'a slow login'],
     file: 'src/drafts/record/unconfirmed.ts',
-    edits: [['this.pending?.calls.push(call)', '']],
+    edits: [['this.beforeToken?.push(call)', '']],
   },
   {
     promise: 'Intent',

@@ -13,8 +13,8 @@ const keysAtOnce = 100
 
 export const draftDocuments = (recent: RecentDocuments): DraftDocuments => ({
   nameOf: ({ collection, id }) => documentName(collection, id),
-  wasSeen: ({ collection, id }) => recent.recall(collection, id) !== undefined,
-  forget: name => recent.forget(name),
+  wasSeen: ({ collection, id }) => recent.wasSeen(documentName(collection, id)),
+  settle: (name, outcome) => recent.settle(name, outcome),
   partsOf: document => digestsOf(document).parts,
   async read(collection, ids, entriesOf, versionMax = Number.POSITIVE_INFINITY) {
     const catalog = onlyOf(await entriesOf([catalogKey]))

@@ -1,40 +1,82 @@
 /**
  * The documents that a page has read or written last, as bases for its drafts. A guest has them
  * nowhere else, and other devices lose them when newer code migrates the room.
+ *
+ * One id can have two documents: the one that a draft creates, and another user's. They are kept
+ * apart, so that a refusal takes away only the first.
  */
 import { keyText } from '../../base/key-map.ts'
+import { decodeKey } from '../../core-ports/encoding/key.ts'
+import type { DocumentOutcome } from '../../database/collection-layer.ts'
 
 const bytesMax = 4 * 1024 * 1024
 /** What the smallest document costs in memory. */
 const entryBytes = 256
 
+interface Entry {
+  readonly bytes: number
+  /** It stays even if it is no base, because it completes a change for the schema. */
+  readonly last: Uint8Array
+  base: Uint8Array | undefined
+  /** The last one that does not owe its existence to an uncommitted draft. */
+  existing: Uint8Array | undefined
+}
+
 export class RecentDocuments {
-  /** Two generations of encoded documents. The older one is dropped when the newer one is full. */
-  private newer: Map<string, Uint8Array> | undefined
-  private older: Map<string, Uint8Array> | undefined
+  /** Two generations. The older one is dropped when the newer one is full. */
+  private newer = new Map<string, Entry>()
+  private older: Map<string, Entry> | undefined
   private bytes = 0
-  private readonly forgotten = new WeakSet<Uint8Array>()
+  private mayBeDrafted: ((name: string) => boolean) | undefined
 
   /** Until then nothing is kept, so that a database without drafts pays nothing. */
-  start(): void {
-    this.newer ??= new Map()
+  start(mayBeDrafted: (name: string) => boolean): void {
+    this.mayBeDrafted = mayBeDrafted
   }
 
   get isStarted(): boolean {
-    return this.newer !== undefined
+    return this.mayBeDrafted !== undefined
   }
 
-  /** @param encode Returns bytes that nothing changes later. */
-  remember(collection: string, id: unknown, encode: () => Uint8Array): void {
-    if (this.newer === undefined) return
-    const [name, document] = [documentName(collection, id), encode()]
-    this.bytes += document.length - (this.newer.get(name)?.length ?? -entryBytes)
-    this.newer.set(name, document)
-    this.forgotten.delete(document)
+  /**
+   * @param encode Returns bytes that nothing changes later.
+   * @param source `screen`: it has no version, so a preview may have written it. `draft`: it was
+   *   not read, but computed from a draft.
+   */
+  remember(collection: string, id: unknown, encode: () => Uint8Array, source: 'commit' | 'screen' | 'draft'): void {
+    if (this.mayBeDrafted === undefined) return
+    const [name, last] = [documentName(collection, id), encode()]
+    const isDrafted = source === 'draft' || (source === 'screen' && this.mayBeDrafted(name))
+    // A user who sees the created document no longer means an earlier one.
+    const covered = source === 'draft' ? this.entryOf(name)?.existing : undefined
+    const bytes = entryBytes + last.length + (covered?.length ?? 0)
+    this.bytes += bytes - (this.newer.get(name)?.bytes ?? 0)
+    this.newer.set(name, { bytes, last, base: last, existing: isDrafted ? covered : last })
     if (this.bytes < bytesMax) return
     this.older = this.newer
     this.newer = new Map()
     this.bytes = 0
+  }
+
+  /** @param name As `documentName`. */
+  settle(name: string, outcome: DocumentOutcome): void {
+    const entry = this.entryOf(name)
+    if (entry === undefined) return
+    if (outcome !== 'not created') entry.existing = outcome === 'written' ? entry.base : undefined
+    entry.base = entry.existing
+  }
+
+  /** The page has deleted it, or has found it absent. It stays a base, for an undo. */
+  noteAbsent(collection: string, encodedId: Uint8Array): void {
+    if (!this.isStarted) return
+    const parts = decodeKey(encodedId)
+    const entry = parts.ok ? this.entryOf(documentName(collection, parts.value[0])) : undefined
+    if (entry !== undefined) entry.existing = undefined
+  }
+
+  /** As `DraftDocuments.wasSeen`. */
+  wasSeen(name: string): boolean {
+    return this.entryOf(name)?.existing !== undefined
   }
 
   /** False also if it may have been dropped. */
@@ -42,20 +84,16 @@ export class RecentDocuments {
     return this.older === undefined && this.recall(collection, id) === undefined
   }
 
-  /** @param name As `documentName`. */
-  forget(name: string): void {
-    const document = this.sample(name)
-    if (document !== undefined) this.forgotten.add(document)
-  }
-
   recall(collection: string, id: unknown): Uint8Array | undefined {
-    const document = this.sample(documentName(collection, id))
-    return document === undefined || this.forgotten.has(document) ? undefined : document
+    return this.entryOf(documentName(collection, id))?.base
   }
 
-  /** Also a forgotten document: it is no base, but it completes a change for the schema. */
   sample(name: string): Uint8Array | undefined {
-    return this.newer?.get(name) ?? this.older?.get(name)
+    return this.entryOf(name)?.last
+  }
+
+  private entryOf(name: string): Entry | undefined {
+    return this.newer.get(name) ?? this.older?.get(name)
   }
 }
 

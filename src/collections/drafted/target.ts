@@ -32,7 +32,8 @@ export function targetOf(
   const inVersion = (stored: StoredBytes | undefined) => {
     if (stored === undefined || schemaVersionOf(stored) > version) return undefined
     if (schemaVersionOf(stored) === version) return storedFields(stored, name)
-    return isOld ? undefined : documentOf(stored, definition)
+    // The page does not see what is read here.
+    return isOld ? undefined : documentOf(stored, { ...definition, recent: undefined })
   }
   // Now, before a preview shows the draft itself.
   let shown = recent.recall(name, id)
@@ -51,7 +52,7 @@ export function targetOf(
     },
     remember(document) {
       try {
-        recent.remember(name, id, () => encodeDocument(document, { name, version }))
+        recent.remember(name, id, () => encodeDocument(document, { name, version }), 'draft')
       } catch {
         // It is too large, so the draft that leads to it is refused.
       }

@@ -1,6 +1,7 @@
 /** A document of an older schema version is migrated when it is read, until it is rewritten. */
 import { copyBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
 import { shown } from '../../core-ports/options.ts'
 import { noteCollection } from '../../database/equal-results.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
@@ -28,8 +29,9 @@ export function documentOf(stored: StoredBytes, definition: Definition): Fields 
 
 /** Drafts ask which documents the page has read. */
 export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, key, version }: Definition): void {
-  if (recent?.isStarted && schemaVersionOf(stored) <= version)
-    recent.remember(name, fields[key], () => copyBytes(stored.bytes, stored.valueFrom, stored.valueTo))
+  if (!recent?.isStarted || schemaVersionOf(stored) > version) return
+  const source = stored instanceof EntryReader && stored.timestamp() > 0 ? 'commit' : 'screen'
+  recent.remember(name, fields[key], () => copyBytes(stored.bytes, stored.valueFrom, stored.valueTo), source)
 }
 
 /** The message names the document, because there may be millions. */

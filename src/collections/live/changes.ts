@@ -92,7 +92,10 @@ export class ChangedDocuments {
   }
 
   private changeOf(op: CoreOp, definition: Definition): Change | undefined {
-    if (op.type === 'delete') return new Change(op.key, undefined)
+    if (op.type === 'delete') {
+      definition.recent?.noteAbsent(definition.name, op.key.subarray(prefixBytes))
+      return new Change(op.key, undefined)
+    }
     const { value } = op
     try {
       const document = documentOf({ bytes: value, valueFrom: 0, valueTo: value.length }, definition)

@@ -40,7 +40,11 @@ export async function getIn(
     const key = keyIn(collection.number, ids[0]!)
     return getIn(await held(given, { from: key, to: keySuccessor(key) }), definition, ids, includes)
   }
-  const read = ids.map(() => (reader.next() && reader.present ? documentOf(reader, definition) : undefined))
+  const read = ids.map(id => {
+    if (reader.next() && reader.present) return documentOf(reader, definition)
+    definition.recent?.noteAbsent(definition.name, id)
+    return undefined
+  })
   // Only a migration has to be awaited.
   const documents = definition.version === 1 ? (read as (Fields | undefined)[]) : await Promise.all(read)
   return includes.length === 0 ? documents : rowsFor(given, new Included(includes, known.catalog), documents)

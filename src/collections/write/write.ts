@@ -18,7 +18,7 @@ import type { RangeCheck } from '../../raft-group/state-machine/command.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { collectionIn, emptyCatalog } from '../format/catalog.ts'
 import { type CatalogMemory, type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
-import { type Fields, keyIn } from '../format/layout.ts'
+import { type Fields, keyIn, prefixBytes } from '../format/layout.ts'
 import { isOutdated, type StoredBytes, storedFields } from '../format/stored-document.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -198,7 +198,8 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
 }
 
 export function remember({ recent, name, key }: Definition, row: CoreOp, document: Fields | undefined): void {
-  if (row.type === 'put') recent?.remember(name, document?.[key], () => row.value)
+  if (row.type === 'put') recent?.remember(name, document?.[key], () => row.value, 'commit')
+  else recent?.noteAbsent(name, row.key.subarray(prefixBytes))
 }
 
 /**

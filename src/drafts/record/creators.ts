@@ -95,16 +95,24 @@ export class Creators {
     const { call, write, isDeleted } = origin
     // The first put would have replaced any document, so the second one means no less.
     if (write === 'put' && target.write === 'put') return []
-    // A device with a copy reads that instead: the document may have been deleted since.
-    const isKnown = !isDeleted && this.onSeen.has(call) && !this.documents.hasCopy
-    return isKnown || call.wouldBeRefused !== undefined ? [] : [call]
+    return (!isDeleted && this.isKnown(target, call)) || call.wouldBeRefused !== undefined ? [] : [call]
+  }
+
+  /**
+   * Whether the page had read the document before this draft, and has shown nothing else since. A
+   * device with a copy reads that instead: the document may have been deleted.
+   */
+  private isKnown(target: Target, call: Call): boolean {
+    const { documents } = this
+    return this.onSeen.has(call) && !documents.hasCopy && documents.known.wasSeen(target)
   }
 
   /**
    * The user means the document on the screen. The copy may have another one under that id already,
    * and the draft that created the shown one may just have been refused for that.
    */
-  private shownCreator({ name, write }: Target): Call | undefined {
+  private shownCreator(target: Target): Call | undefined {
+    const { name, write } = target
     const call = this.host.shownCreator(name)
     if (call === undefined) return undefined
     // A put may be the app's second attempt.
@@ -112,8 +120,7 @@ export class Creators {
     const isReplaced = (this.origins.get(name)?.call ?? call) !== call
     // A guest's screen takes an id for free although the page has read its document in another way.
     // But a mutator may have deleted that one.
-    const isKnown = this.onSeen.has(call) && !this.documents.hasCopy && !this.hasMutators
-    return isReplaced || isKnown ? undefined : call
+    return isReplaced || (this.isKnown(target, call) && !this.hasMutators) ? undefined : call
   }
 
   /** The waiting mutators that may create a document, although no preview shows that. */
@@ -122,7 +129,7 @@ export class Creators {
     if (!this.hasMutators || (documents.hasCopy && !isDeleted)) return []
     const unshown = [...this.ofApp].filter(({ created }) => !created)
     const hasAttempted = (call: Call) => this.attempted.get(call)?.has(target.name)
-    // What a run writes counts as seen, too.
+    // A run that has found the id free is newer than what the page has seen.
     if (!isDeleted && documents.known.wasSeen(target) && !unshown.some(hasAttempted)) return []
     return unshown.filter(call => hasAttempted(call) || this.ids.isNamedBy(call, target.id))
   }
@@ -138,8 +145,7 @@ export class Creators {
     if (parseBuiltIn(call.mutator) === undefined) this.ofApp.add(call)
     if (target === undefined) return undefined
     const origin = this.origins.get(target.name)
-    // After a draft, the page may have seen no more than its preview.
-    if (origin === undefined ? documents.known.wasSeen(target) : this.isOnKnown(origin)) this.onSeen.add(call)
+    if (documents.known.wasSeen(target) || (origin !== undefined && this.isOnKnown(origin))) this.onSeen.add(call)
     if (call.isOwn && this.shownCreator(target) !== undefined) this.onShown.add(call)
     this.follow(call)
     const isOpen = target.write !== 'insert' && (call.creators.length === 0 ? this.hasMutators : !origin?.isDeleted)
@@ -156,17 +162,19 @@ export class Creators {
     return this.onSeen.has(call) || (replaces && !call.isOwn && this.documents.hasCopy)
   }
 
-  /** Call it when a draft is decided. */
+  /** Call it once, when a draft is decided. */
   delete(call: Call): void {
     const { documents } = this
     const target = documents.targetOf(call)
     const isRefused = call.state === 'refused'
-    if (this.ofApp.delete(call) && isRefused)
-      for (const name of call.created ?? this.attempted.get(call) ?? []) documents.known.forget(name)
+    if (this.ofApp.delete(call))
+      for (const name of call.created ?? this.attempted.get(call) ?? [])
+        documents.known.settle(name, isRefused ? 'not created' : 'written')
     if (target === undefined) return
     const { name, write } = target
-    const wasPreview = write === 'update' ? call.creators.length > 0 : !this.onSeen.has(call)
-    if (write === 'delete' ? !isRefused : isRefused && wasPreview) documents.known.forget(name)
+    const wasPreview = write === 'update' ? call.creators.length > 0 : write === 'put' && !this.onSeen.has(call)
+    if (!isRefused) documents.known.settle(name, write === 'delete' ? 'deleted' : 'written')
+    else if (write === 'insert' || wasPreview) documents.known.settle(name, 'not created')
     const writers = this.writers.get(name)
     if (!writers?.delete(call)) return
     if (writers.size === 0) this.writers.delete(name)
@@ -190,6 +198,12 @@ export class Creators {
     const creator = this.mutatorOf(target, before)?.id
     if (creator === undefined || call.creators.includes(creator)) return
     call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator] }
+  }
+
+  /** The name of the document that this draft may create, if it is a put. Its run does not tell. */
+  putBy(call: Call): string | undefined {
+    const target = this.documents.targetOf(call)
+    return target?.write === 'put' && !this.onSeen.has(call) ? target.name : undefined
   }
 
   private mayInsert(call: Call): boolean {

@@ -56,9 +56,7 @@ export class Dependencies implements DraftOrder {
     this.creators = new Creators(documents, this.ids, host)
   }
 
-  /** Call it while the draft is still among the undecided ones. */
   onDecided(call: Call): void {
-    this.creators.delete(call)
     if (call.state === 'refused') trim(this.failed.add(call.id))
   }
 

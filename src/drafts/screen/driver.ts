@@ -117,8 +117,19 @@ export class Driver {
   onDraft(call: Call, change: DraftChange, isUrgent: boolean): void {
     if (this.changed === undefined) void Promise.resolve().then(() => this.dispatch())
     this.changed ??= { changes: new Map(), isUrgent }
-    this.changed.changes.set(call, change)
+    this.changed.changes.set(call, typeof change === 'number' ? this.leavesAt(change) : change)
     this.changed.isUrgent ||= isUrgent
+  }
+
+  /**
+   * SCREEN3. A guest without a connection hears of commits from its other tabs. They may be in a
+   * new history, with lower versions. So until the base moves, only the watermark hides the draft.
+   */
+  private leavesAt(committed: number): number {
+    const { origin, base } = this.state
+    const isCutOff = origin.guest !== undefined && origin.guest.connection === undefined
+    if (!isCutOff || !this.host.elsewhere!.feed().hasWatermarks) return committed
+    return Math.max(committed, (base.version ?? 0) + 1)
   }
 
   /** The machine hears of the origin and the drafts first, because an answer may depend on them. */

@@ -80,6 +80,8 @@ interface Step {
   readonly refusal?: DraftRefusal | undefined
   /** The names of the documents that an insert or a mutator has created. */
   readonly created?: Iterable<string> | null | undefined
+  /** As `Creators.putBy`. */
+  readonly put?: string | undefined
   /** The era of the defaults with which the draft ran. */
   readonly era: number
 }
@@ -102,6 +104,7 @@ export class Preview {
   /** The draft that wrote a value. Made when it is first needed. */
   private byValue: Map<string, Call> | undefined
   private byCreated: Map<string, Call> | undefined
+  private readonly byPut = new Map<string, Call>()
 
   private constructor(ground: Ground) {
     this.state = new DraftedState(ground)
@@ -164,6 +167,12 @@ export class Preview {
     return this.byCreated
   }
 
+  /** Whether a draft that is not committed may have created this document. */
+  creates(document: string): boolean {
+    const creator = this.creators.get(document) ?? this.byPut.get(document)
+    return creator !== undefined && (!creator.isDecided || creator.state === 'refused')
+  }
+
   /** The draft that this value comes from. */
   authorOf(value: Uint8Array): Call | undefined {
     if (this.byValue === undefined) {
@@ -205,6 +214,7 @@ export class Preview {
 
   private take(step: Step): void {
     this.steps.push(step)
+    if (step.put !== undefined && !this.byPut.has(step.put)) this.byPut.set(step.put, step.call)
     if (step.trace.lacks.length > 0) this.lacking.push(step.call)
     for (const op of step.ops) this.state.writes.set(op)
   }
@@ -270,6 +280,7 @@ export class Preview {
       // Another tab may have shown others already. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
-    return { call, trace, ops, refusal, era, created: ops.length > 0 ? call.created : undefined }
+    if (ops.length === 0) return { call, trace, ops, refusal, era }
+    return { call, trace, ops, refusal, era, created: call.created, put: host.dependencies.creators.putBy(call) }
   }
 }

@@ -108,6 +108,12 @@ export class Screen implements Data, Frames, PageSide {
     return this.displayed?.creators.get(document)
   }
 
+  /** Whether the page, if it reads this document now, may get one that a preview has created. */
+  mayBeDrafted(document: string): boolean {
+    const newest = this.driver.state.frame?.value.preview
+    return this.shown?.creates(document) === true || newest?.creates(document) === true
+  }
+
   /** Resolves when the user no longer sees this draft. Undefined: that is so. */
   untilGone(call: Call): Promise<void> | undefined {
     if (!this.displayed?.calls.includes(call)) return undefined

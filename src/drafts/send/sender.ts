@@ -96,8 +96,11 @@ type Reach = 'nowhere' | 'away' | 'alone' | 'room'
 const away = (room: string | undefined): HarmonyError =>
   new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
 
-const loginPending = (): HarmonyError =>
-  new HarmonyError('TIMEOUT', 'it was made in a tab whose login is pending; sign in there, or close that tab')
+const unconfirmed = (): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    'it was made in a tab whose login is pending, or whose storage fails; sign in there, free some space, or close that tab',
+  )
 
 export class Sender {
   private options: SenderOptions
@@ -263,7 +266,7 @@ export class Sender {
     // Another tab may run the code that knows this name. A change that it makes wakes this one.
     else if (!this.knows(next)) events.onHeld(next.id)
     else if (this.isUnconfirmed(next)) {
-      events.onHeld(next.id, loginPending(), () => this.isUnconfirmed(next))
+      events.onHeld(next.id, unconfirmed(), () => this.isUnconfirmed(next))
       if (!this.openings.has(next.opening!)) void this.awaitOpening(next.opening!)
     }
   }
