@@ -18,6 +18,13 @@ const isFields = (value: unknown): value is Fields =>
 export const storesOperators = (argument: unknown): argument is Fields =>
   isFields(argument) && argument['version'] === aboveAnySchema && isFields(argument['operators'])
 
+/** Of all operators, only `increment` has a further effect when its draft runs again. */
+export const storesIncrement = (argument: unknown): boolean =>
+  storesOperators(argument) && hasIncrement(argument['operators'])
+
+const hasIncrement = (kind: unknown): boolean =>
+  kind === 'increment' || (isFields(kind) && Object.values(kind).some(hasIncrement))
+
 /** The change with each operand in the place of its operator. */
 export function operandsOf(change: object): Fields {
   const plain = (value: unknown): unknown =>

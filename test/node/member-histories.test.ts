@@ -192,6 +192,28 @@ describe('a room that was restored', () => {
     }
   })
 
+  it.each([
+    ['ada', 'restore'],
+    ['ada', 'directory'],
+    ['eve', 'restore'],
+    ['eve', 'directory'],
+  ])('REPL8 tells the next opening once, if none has listened: %s, %s', async (user, how) => {
+    await using hosted = await start(how === 'restore' ? { backup: folder() } : {})
+    const { storage, enter, events } = deviceOf(hosted)
+    const putBack = await saved(hosted)
+    await writeOn(hosted, 1)
+    await (await enter()).close()
+    await (how === 'restore' ? hosted.host.rooms.restore('a', { replace: true }) : putBack())
+    const cluster = { token: `good:${user}`, onConflict: 'discard-local' } as const
+    const deaf = await hosted.guest('a', cluster, { storage, collections, mutators })
+    await deaf.get('seat')
+    await deaf.close()
+    for (const expected of [['replaced'], []]) {
+      await enter(cluster)
+      expect(events).toEqual(expected)
+    }
+  })
+
   async function withWaitingDraft(hosted: Hosted, user: string) {
     const device = deviceOf(hosted, user)
     const db = await device.enter()

@@ -3,7 +3,7 @@
  * behind a load balancer. Connections are streams whose messages take a moment each.
  */
 import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
-import type { CollectionDefinitions, Database, NoNames } from '../../src/api/types.ts'
+import type { CollectionDefinitions, Database, DatabaseEvent, NoNames } from '../../src/api/types.ts'
 import { createDatabase } from '../../src/assembly/create-database.ts'
 import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
@@ -22,6 +22,12 @@ import { ChunkedTransport } from '../../src/sync/client/transport.ts'
 import { isAck } from '../../src/sync/protocol/chunks.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { GuestHost } from '../../src/sync/server/guest-host.ts'
+
+interface MemberOptions {
+  readonly seed?: Uint8Array
+  readonly collections?: CollectionDefinitions
+  readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
+}
 
 const room = 'simulation'
 const secret = 'hs1_simulationsimulationsimulation'
@@ -138,7 +144,7 @@ export class GuestWorld {
     clock: GuestCoreOptions['clock'],
     isDead: () => boolean,
     token?: GuestCoreOptions['token'],
-    { seed = new Uint8Array(32), collections }: { seed?: Uint8Array; collections?: CollectionDefinitions } = {},
+    { seed = new Uint8Array(32), collections, onEvent }: MemberOptions = {},
   ): Promise<Database> {
     const openSocket = (_url: string, events: SocketEvents): GuestSocket => {
       const socket = this.connect('member', {
@@ -151,6 +157,7 @@ export class GuestWorld {
     const options = { clock, random: this.random.fork(), openSocket }
     const address = `ws://localhost/guest#${this.key}`
     const core = await openGuestCore(address, seed, { ...options, device, token })
+    if (onEvent !== undefined) core.events(onEvent)
     const layer = collections && collectionLayer<NoNames>(collections as never, () => {}, false)
     return createDatabase(core, undefined, { collections: layer, live: createLivePage, merges: { onEvent: undefined } })
   }

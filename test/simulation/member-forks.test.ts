@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
-import type { Database } from '../../src/api/types.ts'
+import type { Database, DatabaseEvent } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { EntryReader } from '../../src/core-ports/entries.ts'
 import { makeIdentity } from '../../src/mesh/identity.ts'
@@ -63,7 +63,7 @@ function household(seed: number | string) {
       life = { isOver: false }
       await phone.start()
     },
-    tab(onConflict: Device['onConflict']): Promise<Database> {
+    tab(onConflict: Device['onConflict'], onEvent?: (event: DatabaseEvent) => void): Promise<Database> {
       const [own, store] = [life, coreOf(phone)]
       const device: Device = {
         onConflict,
@@ -73,7 +73,7 @@ function household(seed: number | string) {
         },
         open: given => Replica.open(ofTab(store), given),
       }
-      return world.member(device, store.clock, () => own.isOver)
+      return world.member(device, store.clock, () => own.isOver, undefined, { onEvent })
     },
   }
 }
@@ -100,6 +100,22 @@ it('REPL6 one tab decides for all, and what another has read before is no condit
     await expect(tx.commit()).rejects.toMatchObject({ code: 'CONFLICT' })
     await first.transaction(async next => next.put('stock', (await next.get<number>('stock'))! + 1))
     expect(await host.db.get('stock')).toBe(101)
+  })
+})
+
+it('REPL8 the former generation is deleted after the event, also in a quiet room', async () => {
+  const { cluster, host, phone, serve, pause, backUp, restart, boot, tab } = household('quiet')
+  await cluster.run(async () => {
+    await Promise.all([serve(), boot()])
+    backUp()
+    await host.db.put(['k', 'lost'], 1)
+    const events: string[] = []
+    await tab('discard-local', ({ type }) => events.push(type))
+    await restart('older')
+    await pause(5000)
+    expect(events.filter(type => type === 'replaced')).toHaveLength(1)
+    const found = await Promise.all([0, 1].map(side => coreOf(phone).scan(scanOf(sideOf(side).all, 1))))
+    expect(found.map(({ entries }) => entries.count).sort()).toEqual([0, 1])
   })
 })
 

@@ -65,7 +65,10 @@ export class GuestCore implements Backend {
   private readonly replicaDriver: ReplicaDriver
   private readonly source: RoutedSource
   readonly writes: HostWrites
-  private readonly subscribers = new Subscribers(this)
+  private readonly subscribers = new Subscribers(this, () => {
+    const { replica, view } = this.replicaDriver
+    if (view !== undefined) replica?.noteEmitted()
+  })
   private presenceSession: GuestPresence | undefined
 
   constructor(options: GuestCoreOptions) {
@@ -98,7 +101,6 @@ export class GuestCore implements Backend {
       shownVersion: () => this.host.seen,
       onChange: () => this.onChange(),
       onError,
-      onReplaced: () => subscribers.shown('former'),
     })
     this.merging = new MemberMerging(this, this.replicaDriver, device)
     this.source = new RoutedSource(link, clock, this.host, this.replicaDriver)
@@ -248,9 +250,10 @@ export class GuestCore implements Backend {
 
   private onChange(): void {
     if (this.link.isClosed) return
-    const { view } = this.replicaDriver
+    const { own, view } = this.replicaDriver
     this.host.advance(view !== undefined && this.replicaDriver.has(0) ? view.version : 0)
     this.source.reroute()
+    if (own?.owesEvent) this.subscribers.shown('former')
     if (view !== undefined) this.subscribers.shown(view.timeline)
     this.subscribers.publish()
   }

@@ -47,8 +47,6 @@ export interface ReplicaDriverOptions {
   shownVersion(): number
   onChange(): void
   onError(error: HarmonyError): void
-  /** This device has shown another history of the room, before this database was opened. */
-  onReplaced(): void
 }
 
 /** A device with a replica waits this long for its host and for the token. */
@@ -114,7 +112,7 @@ export class ReplicaDriver {
     const { replica } = this
     const { link, address, visitor } = this.options
     if (replica === undefined || host.about?.access !== 'member') return undefined
-    if (await replica.isFormerStateLost(address, host)) this.options.onReplaced()
+    await replica.checkFormerState(address, host)
     const named = link.roomOf(host.about.roomId)
     const room = await replica.check(address, named, host, this.onConflict)
     const error = room === undefined ? undefined : replica.conflictFor({ room, user: host.id, visitor })
@@ -259,9 +257,6 @@ export class ReplicaDriver {
       await replica?.stored.admit(owner, { ...admission, isDoubted: false })
       return this.own?.settle(this.onConflict).catch(this.report)
     }
-    // A new owner never gets a view of the former history, but this device has shown it.
-    const isFormer = head?.history !== undefined && (head.history !== host.about.history || replica?.fork !== undefined)
-    if (isFormer && !replica?.belongsTo(owner)) this.options.onReplaced()
     await (replica ?? (await this.openStore(device))).claim(owner, admission, this.onConflict)
     await device.noteReplica()
   }

@@ -9,6 +9,7 @@ interface Observed {
 
 export class Subscribers {
   private readonly client: Observed
+  private readonly onInformed: () => void
   private readonly ofStatus = new Set<(statusSnapshot: StatusSnapshot) => void>()
   private readonly ofEvents = new Set<(event: DatabaseEvent) => void>()
   /** The last status sent to subscribers. */
@@ -16,8 +17,10 @@ export class Subscribers {
   /** The timeline of the data that the app has been shown. */
   private shownIn: string | undefined
 
-  constructor(client: Observed) {
+  /** @param onInformed Called whenever a listener has had the events up to the present timeline. */
+  constructor(client: Observed, onInformed: () => void) {
     this.client = client
+    this.onInformed = onInformed
   }
 
   subscribe(listener: (statusSnapshot: StatusSnapshot) => void): () => void {
@@ -55,9 +58,11 @@ export class Subscribers {
   }
 
   private emitIfReplaced(): void {
-    const timeline = this.client.timeline()
-    if (this.shownIn === undefined || this.shownIn === timeline || this.ofEvents.size === 0) return
-    this.shownIn = timeline
-    this.emit({ type: 'replaced', message: 'the history of the room was replaced; data that were shown may be gone' })
+    const { shownIn } = this
+    if (shownIn === undefined || this.ofEvents.size === 0) return
+    this.shownIn = this.client.timeline()
+    const message = 'the history of the room was replaced; data that were shown may be gone'
+    if (shownIn !== this.shownIn) this.emit({ type: 'replaced', message })
+    this.onInformed()
   }
 }

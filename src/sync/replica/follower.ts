@@ -154,7 +154,7 @@ export class Follower {
     const { ancestry } = this.host.link.seen
     if (state.ancestry === undefined && ancestry !== undefined && state.version <= connection.version)
       await stored.addAncestry(state, ancestry)
-    await this.tidy(state)
+    if (!(await this.tidy(state))) return void (await stored.refresh())
     const changes = await this.requests.next(connection.connectionId, state.version, this.isBehind)
     this.emptyAnswers = changes?.version === state.version && this.isBehind ? this.emptyAnswers + 1 : 0
     if (this.isSecond && !this.isBehind) await this.pause(courtesyMs.commits)
@@ -193,12 +193,14 @@ export class Follower {
     throw new HarmonyError('TIMEOUT', 'the connection to the host was lost')
   }
 
-  /** Deletes the former generation, and old marks. */
-  private async tidy(state: Owned): Promise<void> {
+  /** Deletes the former generation, and old marks. Returns false if the head has changed. */
+  private async tidy(state: Owned): Promise<boolean> {
     const { generation } = state.head
-    if (this.tidied.generation === generation && ++this.tidied.steps < trimmedAfterSteps) return
-    if (await this.stored.clearSpare(state)) this.tidied = { generation, steps: 0 }
+    if (this.tidied.generation === generation && ++this.tidied.steps < trimmedAfterSteps) return true
+    if (!(await this.stored.clearSpare(state))) return false
+    this.tidied = { generation, steps: 0 }
     await this.stored.trim(state)
+    return true
   }
 
   private async begin(connection: MemberConnection, state: Owned): Promise<boolean> {

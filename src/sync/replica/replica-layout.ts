@@ -112,10 +112,16 @@ export interface Head {
   readonly formerRoom?: string | undefined
   /** What this device has shown to an earlier owner. It counts only while there is no `history`. */
   readonly formerState?: (Position & { readonly history: string }) | undefined
+  /** This device has shown another history, and no tab has emitted `replaced` since (REPL8). */
+  readonly owesEvent?: boolean | undefined
 }
 
 export const forkOf = (head: Head | undefined): Fork | undefined =>
   head?.fork?.generation === head?.generation ? head?.fork : undefined
+
+/** `Head.owesEvent` for a next generation of this history. */
+export const owesEventIn = (history: string | undefined, head: Head): boolean =>
+  head.owesEvent === true || (head.history !== undefined && (head.history !== history || forkOf(head) !== undefined))
 
 /** @param row The value of `Side.versionRow`. */
 export function reachedIn(row: Uint8Array): Reached {

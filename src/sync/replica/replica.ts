@@ -19,7 +19,7 @@ import { type OnConflict, settleOwnData } from './own-data.ts'
 import { conflictAfter, conflictRow, isMergingIn, writeRow } from './own-rows.ts'
 import { type Admission, type Fork, forkOf, type Head, isSameOwner, type Owner } from './replica-layout.ts'
 import { ReplicaView, releaseIn } from './replica-view.ts'
-import { StoredReplica, stateRanges } from './stored-replica.ts'
+import { type Owned, StoredReplica, stateRanges } from './stored-replica.ts'
 import { Transfers } from './transfers.ts'
 
 export const loadOwnMerge = partOf(() => import('./own-merge.ts'), 'mergeOwnData')
@@ -49,6 +49,8 @@ export class Replica {
    * The data that the device has beside the replica. `settled`: none, or the app was told of them.
    */
   private ownData: 'unchecked' | 'merging' | 'settled' = 'unchecked'
+  /** The last generation of which this tab has told its app. */
+  private emittedFor: number | undefined
   private readonly host: ReplicaHost
   private isClosed = false
   private unfollow: Cancel | undefined
@@ -125,15 +127,31 @@ export class Replica {
   }
 
   /**
-   * Whether this host lacks what the device has shown before its replica got another owner. Once
-   * the new replica is whole, `check` notices that. @throws As `HostLink.ask`.
+   * Notes if this host lacks what the device has shown before its replica got another owner. Once
+   * the new replica is whole, `check` notices that. @throws As `check`.
    */
-  async isFormerStateLost(address: string, { version, about }: Host): Promise<boolean> {
+  async checkFormerState(address: string, { version, about }: Host): Promise<void> {
     const { head } = this.stored.state
-    if (head?.formerState === undefined || head.history !== undefined || head.admission.address !== address)
-      return false
-    if (head.formerState.history !== about?.history) return true
-    return (await this.host.link.seen.compare(head.formerState, version)).type === 'forked'
+    if (head?.formerState === undefined || head.history !== undefined || head.admission.address !== address) return
+    const isLost =
+      head.formerState.history !== about?.history ||
+      (await this.host.link.seen.compare(head.formerState, version)).type === 'forked'
+    if (isLost && !head.owesEvent)
+      await this.stored.amend(({ generation }) => (generation === head.generation ? { owesEvent: true } : undefined))
+  }
+
+  /** REPL8 */
+  get owesEvent(): boolean {
+    const { head } = this.stored.state
+    return head?.owesEvent === true && head.generation !== this.emittedFor
+  }
+
+  /** Call it when the app knows of the history of `view`. After a failure, it is told again. */
+  noteEmitted(): void {
+    if (!this.owesEvent) return
+    const state = this.stored.state as Owned
+    this.emittedFor = state.head.generation
+    this.stored.noteEmitted(state).catch(() => {})
   }
 
   belongsTo(owner: Owner): boolean {

@@ -5,6 +5,8 @@
  * REPL1  Each write checks the head, and that of a commit also the version before it. So a commit
  *        is applied once and in order, whichever tab brings it.
  * REPL2  A new state is stored beside the one that is shown. One write of the head swaps them.
+ * REPL8  The write that gives up a history also notes that the app has to be told. So the event
+ *        `replaced` outlasts a page that ends before it has emitted it.
  */
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
@@ -25,6 +27,7 @@ import {
   headRow,
   isSameOwner,
   type Owner,
+  owesEventIn,
   type Reached,
   reachedIn,
   type Side,
@@ -127,10 +130,11 @@ export class StoredReplica {
       const isHere = head?.admission.address === admission.address
       const formerRoom = !isHere ? undefined : head.owner.room === owner.room ? head.formerRoom : head.owner.room
       const shown = head?.history === undefined ? head?.formerState : { history: head.history, version, ancestry }
+      const owesEvent = isHere && owesEventIn(admission.welcome?.about?.history, head)
       const next =
         head !== undefined && isSameOwner(owner, head.owner)
           ? { ...head, admission }
-          : { ...fresh, formerRoom, formerState: isHere ? shown : undefined, staged: head?.staged }
+          : { ...fresh, formerRoom, formerState: isHere ? shown : undefined, owesEvent, staged: head?.staged }
       if (await this.change(state, [headOp(next)])) return
     }
   }
@@ -206,9 +210,16 @@ export class StoredReplica {
       filling: undefined,
       fork: undefined,
       formerState: undefined,
+      owesEvent: owesEventIn(history, state.head),
       forks,
     }
     return this.change(state, [...ops, ...side.reached({ version, changed, ancestry }), headOp(whole)])
+  }
+
+  /** REPL8. It writes before it reads, because the app may close the database right away. */
+  async noteEmitted(state: Owned): Promise<void> {
+    if (await this.change(state, [headOp({ ...state.head, owesEvent: false })])) return
+    await this.amend(({ generation }) => (generation === state.head.generation ? { owesEvent: false } : undefined))
   }
 
   /** Gives a replica of 0.3 the ancestry of its version, unless another tab has gone further. */

@@ -14,6 +14,7 @@ import { readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
+import { storesIncrement } from '../../database/drafted-operators.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { baseOnRequest } from '../../drafts/built-in.ts'
 import { decodeArgument } from '../../drafts/record/arguments.ts'
@@ -39,7 +40,7 @@ export async function writeOfDraft(
   { collection, write, request }: Drafted,
   documents: HostDocuments | undefined,
   rights: ReadRights,
-): Promise<WriteRequest> {
+): Promise<{ readonly write: WriteRequest; readonly increments: boolean }> {
   const definition = documents?.definitions.find(({ name }) => name === collection)
   if (documents === undefined || definition === undefined)
     throw new ForGuest(
@@ -81,7 +82,10 @@ export async function writeOfDraft(
   const { number, serial, startVersion } = request
   const checks = [{ key, at: stored?.timestamp() ?? timestamp(0) }]
   const ops = op === undefined ? [] : [op]
-  return { type: 'write', number, serial, startVersion, idempotencyKey: undefined, ops, checks, ranges: [] }
+  return {
+    write: { type: 'write', number, serial, startVersion, idempotencyKey: undefined, ops, checks, ranges: [] },
+    increments: write === 'update' && storesIncrement(argument),
+  }
 }
 
 /** The page is newer than this host, so its draft waits. */

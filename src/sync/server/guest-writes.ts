@@ -356,13 +356,19 @@ export class GuestWrites {
     if (builtIn !== undefined) {
       const { documents, limits } = this.host
       const numbering = documents?.numbering
-      const write = await writeOfDraft(tx, { ...builtIn, request }, documents, await rights.in(tx.reads.version!, tx))
+      const { write, increments } = await writeOfDraft(
+        tx,
+        { ...builtIn, request },
+        documents,
+        await rights.in(tx.reads.version!, tx),
+      )
       if (documents?.numbering !== numbering) throw new ForGuest(restoring())
       if (hasLongValue(write, limits)) throw tooLong(limits)
-      return void (await this.applyChecked(tx, write, isMember).catch(asRefusal))
+      await this.applyChecked(tx, write, isMember).catch(asRefusal)
+      if (increments) this.recordDraft(tx, request, ledger)
+      return undefined
     }
-    if (isDraft(request) && rules.access !== undefined)
-      this.host.sealed.recordDraft(tx, this.writer.visitor, request, ledger.watermarkWith(request.serial))
+    if (isDraft(request)) this.recordDraft(tx, request, ledger)
     const readable = async () => this.host.documents && (await rights.in(tx.reads.version!, tx)).documents
     const rightsAfter = async () => {
       const isInput = rights.inputsAt(tx.reads.version!)
@@ -375,6 +381,12 @@ export class GuestWrites {
     const result = await this.host.calls.run(request, who, tx, this.page)
     await settle()
     return result
+  }
+
+  /** For a draft that must not run twice. Only a member can merge its effect back into the room. */
+  private recordDraft(tx: CoreTransaction, request: CallRequest, ledger: WriteLedger): void {
+    if (this.host.rules.access === undefined) return
+    this.host.sealed.recordDraft(tx, this.writer.visitor, request, ledger.watermarkWith(request.serial))
   }
 
   private async applyChecked(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<void> {
