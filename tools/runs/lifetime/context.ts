@@ -34,6 +34,8 @@ export class Context {
   isMoving = false
   /** The time that the calendar has skipped. */
   skippedMs = 0
+  /** Until then, a host whose clock is ahead takes short-lived tokens for expired. */
+  hostAheadUntilMs = Number.NEGATIVE_INFINITY
   /** During an import, a host gives its guests no documents. */
   wasImported = false
   largePhotosSinceMs = Number.POSITIVE_INFINITY

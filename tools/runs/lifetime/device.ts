@@ -113,8 +113,9 @@ export class Device {
     return this.isMergingIntoHost && line.state === 'up' && line.shape.bytesPerMs <= 300
   }
 
-  get awaitsToken(): boolean {
-    return this.line.state !== 'offline' && !this.login.hasAnswered
+  awaitsToken(page: Page): boolean {
+    const clock = this.running.get(page)?.process.platform.clock
+    return this.line.state !== 'offline' && clock !== undefined && this.login.unanswered.has(clock)
   }
 
   open(): Page {
@@ -146,7 +147,7 @@ export class Device {
             },
             isOffline: () => line.state === 'offline',
             openSocket: (_, events) => line.connect(clock, place.listener(), events),
-          }).then(db => this.login.verify(db, place.user))
+          }).then(db => this.login.verify(db, place.user, clock))
         : openPeer(opening, place.type === 'link' ? place.link : undefined)
     const page: Page = new Page(context, this, { ...this.nextViewer(), device: name, release }, db)
     // The forked copy of another user refuses the opening.

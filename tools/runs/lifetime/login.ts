@@ -9,8 +9,8 @@ import type { Context } from './context.ts'
 export class Login {
   state: 'well' | 'slow' | 'hangs' | 'throws' | 'null once' = 'well'
   validMs = 365 * 86_400_000
-  /** Whether the last question has got a token at once. */
-  hasAnswered = true
+  /** The clocks of the pages whose last question has not got a token at once. */
+  readonly unanswered = new WeakSet<Clock>()
   private readonly context: Context
 
   constructor(context: Context) {
@@ -20,7 +20,8 @@ export class Login {
   async token(sub: string, page: Clock): Promise<string | null> {
     const { state } = this
     const isAlwaysSlow = this.context.traits.includes('a slow login')
-    this.hasAnswered = state === 'well' && !isAlwaysSlow
+    if (state === 'well' && !isAlwaysSlow) this.unanswered.delete(page)
+    else this.unanswered.add(page)
     if (state === 'throws') throw new Error('the login does not answer')
     if (state === 'null once') {
       this.state = 'well'
@@ -36,9 +37,9 @@ export class Login {
    * Without a token, the copy of the last user opens. Most apps here notice that, and do not show
    * it. One with `shared devices` relies on the database.
    */
-  async verify(db: AppDatabase, sub: string): Promise<AppDatabase> {
+  async verify(db: AppDatabase, sub: string, page: Clock): Promise<AppDatabase> {
     if (db.cluster.status().guest?.id === `token:${sub}`) return db
-    if (this.hasAnswered) this.context.crash(`${sub} has opened the copy of another user`)
+    if (!this.unanswered.has(page)) this.context.crash(`${sub} has opened the copy of another user`)
     if (this.context.traits.includes('shared devices')) return db
     throw new HarmonyError('UNAUTHORIZED', 'this is the copy of another user')
   }

@@ -19,7 +19,7 @@ export interface Surroundings {
   readonly isMergingSlowly: boolean
   readonly isMergingIntoHost: boolean
   /** `open` waits for a token while the host answers, because it may name another user. */
-  readonly awaitsToken: boolean
+  awaitsToken(page: Page): boolean
   /** As `Screen.undisturbedMs`. */
   readonly undisturbedMs: number
   onDraft(edit: Edit): void
@@ -163,7 +163,7 @@ export class Page {
   /** Undefined if the page has ended, is another user's, or rightly shows an error. */
   get screen(): Screen | undefined {
     const { state, viewer, context } = this
-    if (state.type === 'ended' || this.isOfAnotherUser) return undefined
+    if (state.type === 'ended' || this.isOfAnotherUser || this.hasRefusedToken) return undefined
     this.noteWait()
     const missing = state.type === 'open' ? state.view.missing : undefined
     if (isHarmonyError(missing?.error) && this.mayShow(missing.error)) return undefined
@@ -203,6 +203,17 @@ export class Page {
     return health === 'ok' && guest === undefined && !hasData(screen) && !this.context.history.screens.some(hasData)
   }
 
+  private get mayTokenExpire(): boolean {
+    return this.context.plan.schedule.some(({ kind }) => kind === 'token-expires')
+  }
+
+  /** The opening fails then even with a copy, so that the app can ask for a sign-in. */
+  private get hasRefusedToken(): boolean {
+    const { state, viewer, context } = this
+    if (state.type !== 'failed' || !isHarmonyError(state.error, 'UNAUTHORIZED')) return false
+    return this.mayTokenExpire && viewer.openedMs <= context.hostAheadUntilMs
+  }
+
   /** `run.ts` checks that the page recovers. */
   private mayShow({ code }: HarmonyError): boolean {
     const { viewer, context } = this
@@ -210,8 +221,7 @@ export class Page {
     // After a rollback, the rules may lack a collection that the page still has.
     const isWithdrawn = viewer.release.includes('adds a collection') && !context.published.includes('adds a collection')
     if (code === 'FORBIDDEN') return viewer.isGuest && (isWithdrawn || context.removed.has(viewer.user!))
-    if (code === 'UNAUTHORIZED')
-      return viewer.isGuest && context.plan.schedule.some(({ kind }) => kind === 'token-expires')
+    if (code === 'UNAUTHORIZED') return viewer.isGuest && this.mayTokenExpire
     return code === 'TIMEOUT' && viewer.isGuest && context.wasImported
   }
 
@@ -219,7 +229,7 @@ export class Page {
     if (this.state.type !== 'opening') return
     const { device, context, viewer } = this
     // A merge holds up the opening until the silence of its host is noticed.
-    const mayWait = device.awaitsToken || device.isMergingIntoHost
+    const mayWait = device.awaitsToken(this) || device.isMergingIntoHost
     if (device.isMergingSlowly || (mayWait && context.nowMs - viewer.openedMs <= tokenMsMax))
       this.waitedMs = context.nowMs
   }

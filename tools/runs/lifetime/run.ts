@@ -231,6 +231,7 @@ class Life {
       // A peer may also decide on the open database. If that fails, its user reloads.
       const reloads = context.plan.seed % 2 === 0 && this.survivor === undefined
       if (db === undefined || place.type !== 'link' || reloads) return device.kill()
+      if (onConflict === 'merge') context.history.merging.add(device.name)
       await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(() => device.kill())
     })
   }
@@ -282,8 +283,9 @@ class Life {
     // Commits take time to reach all pages, jobs to run, and a dead connection to be noticed.
     let stuck: string[] = []
     // A guest gets a large photo whole with each commit of its note: 20 s on the narrowest line.
+    // A peer outside the majority can be as far behind, because no commit has waited for it.
     const withPhotos = history.edits.filter(({ madeMs }) => madeMs >= context.largePhotosSinceMs)
-    const backlogMs = context.plan.guests?.length ? withPhotos.map(() => 20_000) : []
+    const backlogMs = context.plan.guests?.length || context.hasPeers ? withPhotos.map(() => 20_000) : []
     for (const waitMs of [2500, 10_000, 60_000, ...backlogMs]) {
       await context.sleep(waitMs)
       if (!(await this.settle())) return

@@ -16,6 +16,7 @@ export const copyEvents = {
     context.tell(`${device.name} is copied to ${name}`)
     const copy = device.copy(name)
     devices.push(copy)
+    context.history.copies.add(device.name).add(name)
     // Its data may be from before an import of which its user knows already.
     const { notices } = context.history
     notices.push(...notices.filter(one => one.device === device.name).map(one => ({ ...one, device: name })))

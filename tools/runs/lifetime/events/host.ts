@@ -98,6 +98,7 @@ export const hostEvents = {
   'restore-rehearsed': task('the operator restores a copy of the bucket', ({ server }) => server.rehearseRestore()),
   'host-clock-jump': task('the clock of a host is 40 days ahead', async ({ context, machine, forMs }) => {
     context.setClock(machine.process, 40 * dayMs)
+    context.hostAheadUntilMs = Math.max(context.hostAheadUntilMs, context.nowMs + forMs)
     await context.sleep(forMs)
     context.setClock(machine.process)
   }),

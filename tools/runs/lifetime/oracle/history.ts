@@ -130,6 +130,8 @@ export class History {
   readonly senders = new Map<number, string>()
   /** Made in the copy of another user, whose storage has no record of who was signed in. */
   readonly anonymous = new Set<Edit>()
+  /** The devices that were copied, and their copies. */
+  readonly copies = new Set<string>()
   readonly ledger: LedgerCall[] = []
   readonly edits: Edit[] = []
   readonly screens: Screen[] = []
@@ -142,7 +144,7 @@ export class History {
   readonly afterRemoval = new Set<Edit>()
   /** The devices that were told of timers which their merge could not return. */
   readonly lostTimers = new Set<string>()
-  /** The devices whose app has opened the database with `onConflict: 'merge'`. */
+  /** The devices whose app has opened or joined with `onConflict: 'merge'`. */
   readonly merging = new Set<string>()
   /** A call of the storage of this device has failed. */
   readonly storageErrors: { readonly device: string; readonly atMs: number }[] = []

@@ -42,12 +42,15 @@ class Judge implements Standing {
   private readonly writers = new Map<string, Edit[]>()
   /** The losses that may have undone an edit, or its refusal. */
   private readonly risks = new Map<Edit, readonly Loss[]>()
+  /** The edits that a merge may undo, because it brings their deleted note back. */
+  private readonly overruled: ReadonlySet<Edit>
   private readonly committedMs = new Map<Edit, number>()
   /** When each page first showed an edit. A page that never showed data has no entry. */
   private readonly seen = new Map<Viewer, { readonly firstMs: number; readonly edits: Map<Edit, number> }>()
 
   constructor(history: History) {
     this.history = history
+    this.overruled = new Set(overruledByMerges(history))
     for (const edit of history.edits) {
       for (const register of Object.keys(edit.writes))
         this.writers.set(register, [...(this.writers.get(register) ?? []), edit])
@@ -109,7 +112,7 @@ class Judge implements Standing {
     const wasShown = (edit: Edit): boolean =>
       earlier.some(([other, { edits }]) => (edits.get(edit) ?? never) <= (other === viewer ? atMs : viewer.openedMs))
     const isOwed = (edit: Edit): boolean => {
-      if (!isMeant(edit) || this.isForgiven(edit, screen)) return false
+      if (!isMeant(edit) || this.overruled.has(edit) || this.isForgiven(edit, screen)) return false
       if (edit.queue === viewer.queue && atMs - Math.max(edit.keptMs!, undisturbedMs) > patienceMs) return true
       // A committed state has all that precedes any of its edits.
       return wasShown(edit) || (this.isSure(edit) && !edit.isApart && foreign.some(next => this.precedes(edit, next)))
@@ -130,12 +133,21 @@ class Judge implements Standing {
     const failures = this.history.powerFailures.filter(one => one.device === viewer.device && one.atMs <= atMs)
     if (failures.some(one => this.learnedMs(edit, one.device) > one.atMs - syncMs && edit.madeMs <= one.atMs))
       return true
+    if (this.mayReturnInPart(edit, viewer, atMs)) return true
     const notices = this.history.notices.filter(one => one.device === viewer.device && one.atMs <= atMs + patienceMs)
     // A guest's page knows no history from before its first screen.
     if (viewer.isGuest) notices.push({ device: viewer.device, atMs: this.seen.get(viewer)!.firstMs })
     return this.risks
       .get(edit)!
       .some(loss => (loss.device === undefined ? notices.some(one => one.atMs >= loss.atMs) : mayWait))
+  }
+
+  /** A merge decides for each document, so it may bring back only some of those of a lost edit. */
+  private mayReturnInPart(edit: Edit, { device }: Viewer, atMs: number): boolean {
+    if (this.history.merging.size === 0) return false
+    const documents = new Set(Object.keys(edit.writes).map(register => register.split('.')[0]))
+    if (documents.size < 2) return false
+    return this.history.losses.some(loss => loss.atMs <= atMs && mayBeOfOtherHistory(edit, loss, device))
   }
 
   /** When the device first knew that the edit was committed. */
@@ -182,8 +194,21 @@ class Judge implements Standing {
       creator?.device === edit.device &&
       (creator.excuses.has(outcome.code) || this.mayBeLost(creator) || this.waitsAgain(creator, edit))
     if (outcome.code === 'COMMIT_UNKNOWN' && isDoubted) return
+    if (this.isOvertakenByCopy(edit)) return
     const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.mayBeLost(edit)
     if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
+  }
+
+  /**
+   * Whether a copy of its device has committed while this draft may have waited for its answer.
+   * The copy acknowledges the outcomes of both, so only the answer is lost: see `isSure`.
+   */
+  private isOvertakenByCopy({ device, exposedMs, outcome }: Edit): boolean {
+    const { copies, edits } = this.history
+    if (outcome?.type !== 'refused' || outcome.code !== 'COMMIT_UNKNOWN' || !copies.has(device)) return false
+    return edits
+      .filter(one => one.device !== device && copies.has(one.device) && this.mayStand(one))
+      .some(one => one.exposedMs < outcome.atMs && (one.outcome?.atMs ?? never) > exposedMs)
   }
 
   /**
@@ -222,7 +247,11 @@ class Judge implements Standing {
 
   /** It has to take effect, and to last. */
   isSure(edit: Edit): boolean {
-    return isMeant(edit) && !this.mayBeLost(edit)
+    const hasRun =
+      this.isOvertakenByCopy(edit) &&
+      edit.excuses.size === 0 &&
+      !this.history.losses.some(({ device }) => device === edit.device)
+    return (isMeant(edit) || hasRun) && !this.mayBeLost(edit) && !this.overruled.has(edit)
   }
 
   mayBeLost(edit: Edit): boolean {
@@ -254,6 +283,28 @@ export function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, 
   if (isApart) return madeMs <= loss.untilMs
   if ((outcome?.atMs ?? never) < loss.fromMs) return false
   return loss.device === undefined ? exposedMs <= loss.untilMs : madeMs <= loss.untilMs && outcome?.type !== 'committed'
+}
+
+/** Whether this loss may have left the edit in a history that the device does not have. */
+const mayBeOfOtherHistory = (edit: Edit, loss: Loss, device: string): boolean =>
+  loss.device === undefined && isAtRisk(edit, loss) && (edit.madeMs <= loss.atMs || edit.device !== device)
+
+/**
+ * In a merge, an edit of a lost history beats a deletion in the room. The note returns as that
+ * history had it, so also without what the room wrote before the deletion.
+ */
+function* overruledByMerges({ edits, losses, merging }: History): Iterable<Edit> {
+  if (merging.size === 0) return
+  for (const loss of losses) {
+    for (const deletion of edits.filter(edit => /\bdelete/.test(edit.text))) {
+      const writers = edits.filter(({ writes }) =>
+        Object.keys(deletion.writes).some(name => writes[name] !== undefined),
+      )
+      if (!writers.some(edit => mayBeOfOtherHistory(edit, loss, deletion.device))) continue
+      const endMs = deletion.outcome?.atMs ?? never
+      yield* [deletion, ...writers].filter(edit => (edit.outcome?.atMs ?? never) >= loss.atMs && edit.madeMs <= endMs)
+    }
+  }
 }
 
 function difference(values: Values, room: Values): string | undefined {
