@@ -11,8 +11,11 @@ type Package = Parameters<typeof openBoard>[0] & {
 
 const load = (build = 'current'): Promise<Package> => import(`${location.origin}/${build}/index.js`)
 
+/** Under WebDriver, Firefox may never return from `new Worker` in a worker. */
+const worker = 'document' in globalThis || !navigator.userAgent.includes('Firefox') ? 'auto' : false
+
 export async function enter(host: string, build = 'current'): Promise<void> {
-  await openBoard(await load(build), { name: 'ada', storage: 'indexeddb', host })
+  await openBoard(await load(build), { name: 'ada', storage: 'indexeddb', host, worker })
 }
 
 /** Opens the database in a worker of the app, and runs one step there. */
@@ -20,8 +23,8 @@ export function inWorker(host: string, ...step: Parameters<typeof run>): Promise
   const script = `import(${JSON.stringify(import.meta.url)})
     .then(page => page.enter(${JSON.stringify(host)}).then(() => page.run(...${JSON.stringify(step)})))
     .catch(String).then(result => postMessage(result ?? null))`
-  const worker = new Worker(URL.createObjectURL(new Blob([script], { type: 'text/javascript' })), { type: 'module' })
-  return new Promise(resolve => worker.addEventListener('message', ({ data }) => resolve(data)))
+  const own = new Worker(URL.createObjectURL(new Blob([script], { type: 'text/javascript' })), { type: 'module' })
+  return new Promise(resolve => own.addEventListener('message', ({ data }) => resolve(data)))
 }
 
 export function breakLocalStorage(how: 'cleared' | 'blocked' | 'full'): void {

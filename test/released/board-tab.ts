@@ -9,6 +9,7 @@ export interface TabOptions {
   readonly storage: 'opfs' | 'indexeddb'
   /** Makes the user `name` a member of this host's room `home`. */
   readonly host?: string
+  readonly worker?: 'auto' | false
 }
 
 export type Step = Exclude<keyof typeof content, 'until'>
