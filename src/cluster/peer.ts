@@ -634,6 +634,7 @@ export class Peer {
       isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
       guarded: run => this.guarded(run),
       forked: isRedundant => soon(() => this.forked(isRedundant())),
+      onSameId: () => soon(() => this.isForked || this.takeNewId()),
       onLink: witness => soon(() => this.group.linksChanged(witness)),
       onChange: () => {
         this.ticker.rouse()
@@ -731,13 +732,17 @@ export class Peer {
     this.changed()
   }
 
+  /** The witness has all commits and the only vote, so a copy can start as a new device. */
+  private takeNewId(): void {
+    const message = 'another device runs with a copy of this store, so this one joins again with a new id'
+    this.fail(new HarmonyError('LOCKED', message), 'new-id')
+  }
+
   private onRefused(error: HarmonyError, isStranger: boolean): void {
     // This peer is a copy of a running one, so it must send nothing more.
     if (error.code === 'LOCKED') {
-      // The witness has all commits and the only vote, so the copy can start as a new device.
       if (this.replica?.isWitnessed !== true || this.isForked) return this.fail(error, 'none')
-      const message = 'another device runs with a copy of this store, so this one joins again with a new id'
-      return this.fail(new HarmonyError('LOCKED', message), 'new-id')
+      return this.takeNewId()
     }
     this.options.onEvent({ type: 'error', error })
     // Where members can be met, the secret is right, and a stranger cannot end the join.

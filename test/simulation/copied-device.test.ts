@@ -5,10 +5,7 @@ import { witnessWorld } from './witness-world.ts'
 
 const mutators = { add: async (tx: Transaction, n: number) => tx.put('sum', ((await tx.get<number>('sum')) ?? 0) + n) }
 
-test.each([
-  ['on', 2],
-  ['off', 1],
-])('both commit their drafts while a third device is %s', async (third, ids) => {
+test.each(['on', 'off'])('both commit their drafts while a third device is %s', async third => {
   const w = await witnessWorld('copied', { mutators } as never)
   const old = await w.join('old')
   await w.cluster.advance(5000)
@@ -20,9 +17,30 @@ test.each([
     await w.cluster.advance(40_000)
   }
   expect(both.map(db => db.drafts.current!.length)).toEqual([0, 0])
+  expect(new Set(both.map(db => db.cluster.status().self)).size).toBe(2)
   expect(await w.run((await w.join('other')).db.get('sum'))).toBe(1111)
-  expect(new Set(both.map(db => db.cluster.status().self)).size).toBeGreaterThanOrEqual(ids)
 })
+
+test.each([20, 300, 1200])(
+  'copies that meet only at the witness stop deposing each other: %i ms',
+  async roundTripMs => {
+    const w = await witnessWorld('rivals')
+    w.cluster.world.network.configure({ delayMsMin: roundTripMs / 2, delayMsMax: roundTripMs / 2 })
+    await w.cluster.advance(5000)
+    w.cluster.world.process('new').disk.copyFrom(w.cluster.world.process('laptop').disk)
+    const { self } = w.laptop.db.cluster.status()
+    const both = [w.laptop, await w.open('new')]
+    const terms = () => both.map(({ db }) => db.cluster.status().term)
+    await w.cluster.advance(60_000)
+    const settled = terms()
+    for (const [n, { db }] of [...both, ...both].entries()) {
+      await w.run(db.put('n', n))
+      await w.cluster.advance(10_000)
+    }
+    expect(terms()).toEqual(settled)
+    expect(both.filter(({ db }) => db.cluster.status().self === self)).toHaveLength(1)
+  },
+)
 
 test('a copy keeps its data through a crash at any step to its new id, and can lead', async () => {
   for (let steps = 0, hasNewId = false; !hasNewId; steps++) {

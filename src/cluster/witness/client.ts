@@ -45,6 +45,7 @@ export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 
   isArriving(): boolean
   guarded(run: () => void): void
   forked(isRedundant: () => boolean): void
+  onSameId(): void
   /** Raft messages can pass to this witness from now on, or to none. */
   onLink(witness: PeerId | undefined): void
   onChange(): void
@@ -335,6 +336,7 @@ export class WitnessClient {
     const { transfer } = this
     if (answer.type === 'refused' && answer.code === 'QUOTA') this.shortage = 'overflow'
     else if (answer.type === 'alive') this.deliveredFragments++
+    else if (answer.type === 'state') session?.onState()
     else if (answer.type === 'pulled') session?.onPulled(answer)
     else if (answer.type === 'raft' && session !== undefined) {
       const { message } = answer

@@ -55,6 +55,8 @@ export interface SessionHost extends Pick<AppendsHost, 'engine' | 'guarded' | 'o
   isLinked(peer: PeerId): boolean
   /** This replica is a copy from before the room got its witness, and has gone on by itself. */
   forked(isRedundant: () => boolean): void
+  /** Another device has been elected under the id of this one. */
+  onSameId(): void
   onChecked(): void
   onChange(): void
   compresses(): boolean
@@ -90,6 +92,8 @@ export class WitnessSession {
   private source: 'any' | 'witness' = 'any'
   /** Since the replica's commit index last grew. */
   private campaigns = { commit: 0, count: 0 }
+  /** The term that deposed this leader, although the witness went on naming its id. */
+  private deposedBy: number | undefined
   private heartbeat = { atMs: Number.NEGATIVE_INFINITY, context: 0 }
 
   constructor(host: SessionHost) {
@@ -218,6 +222,18 @@ export class WitnessSession {
     if (message.type === 'append') return this.appends.add(message)
     const sent = this.forWitness(message)
     if (sent !== undefined) connection.send({ type: 'raft', votes: replica.isWitnessed, message: sent })
+  }
+
+  /**
+   * Copies of one store have one id, so the witness lets each of them depose the other. A refused
+   * vote raises the term too, but only a won election leads to an entry of that term.
+   */
+  onState(): void {
+    const { replica, report, self, onSameId } = this.host
+    const { log, leader } = report.state
+    if (log?.id !== this.id || !this.isChecked || !replica.isWitnessed) return
+    if (leader === self && replica.leader === self && log.term > replica.status().term) this.deposedBy = log.term
+    if (log.last.term === this.deposedBy) onSameId()
   }
 
   onRaft(message: Message): void {
