@@ -211,6 +211,7 @@ class Page implements LivePage, FramedPage {
 
   /** Results keep their values. Without a quorum, those that have none say why. */
   private awaitImport(): Promise<void> {
+    if (this.awaitsMerge) this.writes.shown(Number.POSITIVE_INFINITY)
     if (this.host.core.statusSnapshot().cluster.health === 'no-quorum')
       this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(underReplacement())))
     return this.pause()
@@ -275,6 +276,7 @@ class Page implements LivePage, FramedPage {
     if (numberOf(state) === formerAt && this.version !== formerAt) {
       this.feed.close()
       this.renew()
+      this.version = formerAt
     }
     this.isReading = true
     try {
