@@ -132,6 +132,7 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
       onEvent: options.onEvent,
       undecided: () => this.undecided(),
       shownCreator: document => this.screen?.creatorOf(document),
+      hasBase: call => this.bases.isStored(call),
       runBefore: calls => this.bases.runBefore(calls),
       saveDefaults: call => this.saveDefaults(call),
     })

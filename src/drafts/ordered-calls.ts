@@ -24,6 +24,11 @@ export class OrderedCalls {
     return this.list
   }
 
+  /** The one that was added first. It needs no sorting. */
+  get oldest(): Call | undefined {
+    return this.calls.values().next().value
+  }
+
   has(call: Call): boolean {
     return this.calls.has(call)
   }

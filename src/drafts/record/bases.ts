@@ -133,6 +133,13 @@ export class Bases {
     await this.settled
   }
 
+  /** Whether the draft stores a base, or has one from the first waiting draft of its document. */
+  isStored(call: Call): boolean {
+    const document = this.target(call)?.document
+    const first = document === undefined ? undefined : this.byDocument.get(document)?.oldest
+    return (call.defaults.base.document ?? first?.defaults.base.document) !== undefined
+  }
+
   /** Whether this code has to migrate the draft. */
   isOld(call: Call): boolean {
     return this.target(call)?.isOld === true

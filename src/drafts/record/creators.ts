@@ -25,6 +25,8 @@ export interface CreatorsHost {
   undecided(): readonly Call[]
   /** As `Screen.creatorOf`. */
   shownCreator(document: string): Call | undefined
+  /** As `Bases.isStored`. */
+  hasBase(call: Call): boolean
   /** Runs the waiting mutators before these drafts. Never rejects. */
   runBefore(calls: ReadonlySet<Call>): Promise<unknown>
   /** Never rejects. */
@@ -158,7 +160,7 @@ export class Creators {
 
   /** If another page has made a put, only its base tells that the user knew the document. */
   private isOnKnown({ call, write }: Origin): boolean {
-    const replaces = write === 'put' && call.defaults.base.document !== undefined
+    const replaces = write === 'put' && this.host.hasBase(call)
     return this.onSeen.has(call) || (replaces && !call.isOwn && this.documents.hasCopy)
   }
 
