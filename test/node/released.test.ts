@@ -7,7 +7,6 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { type Database, open } from '../../platform/node/entry.ts'
 import { differences, goOn, hasGoneOn, roomOptions } from '../released/content.ts'
 import { type Files, putFiles, readFixture, releases } from '../released/fixture.ts'
-import { released } from '../released/types.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
 let folder: TemporaryFolder
@@ -18,10 +17,10 @@ beforeEach(() => {
 
 afterEach(() => folder.remove())
 
-test('every release has its types here, and every function that it exported still exists', () => {
-  expect(Object.keys(released)).toEqual(releases)
-  for (const exported of Object.values(released).flat())
-    for (const [name, value] of Object.entries(exported)) expect(value, name).toBeDefined()
+test.each(releases)('release %s has its type checks, and the exports that they name exist', async release => {
+  const { exported }: { exported: object[] } = await import(`../released/types-${release}.ts`)
+  expect(exported).toContainEqual(expect.objectContaining({ open }))
+  for (const entry of exported) for (const [name, value] of Object.entries(entry)) expect(value, name).toBeDefined()
 })
 
 describe.each(releases)('stores of release %s', release => {

@@ -11,7 +11,7 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib'
 export const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
   .filter(entry => entry.isDirectory())
   .map(({ name }) => name)
-  .sort()
+  .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
 
 /** Those that have this fixture: earlier ones could not store what it holds. */
 export const releasesWith = (name: string): string[] =>
