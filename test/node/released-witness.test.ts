@@ -111,7 +111,7 @@ describe.each(releasesWith('witness'))('a room with a witness of release %s', re
     const phone = await site.peer(current, 'encrypted-phone')
     expect(await waitingDifferences(phone, 'phone')).toEqual([])
     expect(await boardDifferences(phone)).toEqual([])
-    expect(phone.cluster.status().level).toBe(3)
+    expect(phone.cluster.status().level).toBe(release === '0.4' ? 3 : 4)
   })
 
   test.each([

@@ -7,6 +7,7 @@ import type * as node from '../../platform/node/entry.ts'
 import type { Host, HostOptions } from '../../platform/node/hosting/entry.ts'
 import { attachSignaling } from '../../platform/node/signaling/server.ts'
 import { s3Keys, startS3Mock } from '../node/s3-mock.ts'
+import { startProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 import { type Build, encryptionKey } from './app.ts'
 import { type Board, board, type collections, rules, timerCode } from './board.ts'
 import { until } from './board-content.ts'
@@ -24,7 +25,14 @@ export const secondHostKey = 'hs1_releasedreleasedhostkeytwo'
  * Copies and links store the address of their server, so its port is a part of the fixtures. These
  * are below the range from which systems take free ports.
  */
-export const storedPorts = { node: 21_303, browser: 21_304 }
+export const storedPorts = {
+  node: 21_303,
+  browser: 21_304,
+  moves: 21_305,
+  uploads: 21_306,
+  imports: 21_307,
+  operators: 21_308,
+}
 
 export interface Listener {
   readonly server: Server
@@ -53,6 +61,19 @@ export class Site {
       for (const socket of sockets) socket.destroy()
     })
     return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/db` }
+  }
+
+  /** A proxy on `port` for the server at `url`. Waits for a port that is in use. */
+  async line({ url }: { readonly url: string }, port: number): Promise<TcpProxy> {
+    let proxy: TcpProxy | undefined
+    await until(`port ${port} is free`, async () => {
+      proxy = await startProxy(Number(new URL(url).port), 0, port).catch(error =>
+        error.code === 'EADDRINUSE' ? undefined : Promise.reject(error),
+      )
+      return proxy
+    })
+    this.closers.push(() => proxy!.close())
+    return proxy!
   }
 
   /** @returns The address for `via`. */
@@ -110,7 +131,12 @@ export class Site {
   }
 
   /** The device of this user, in the room `home`. */
-  user<App = Board>(build: Build, name: string, { url }: Listener, options: object = {}): Promise<NoInfer<App>> {
+  user<App = Board>(
+    build: Build,
+    name: string,
+    { url }: Pick<Listener, 'url'>,
+    options: object = {},
+  ): Promise<NoInfer<App>> {
     return this.device(build, name, { cluster: { host: url, room: 'home', token: () => name }, ...options })
   }
 
@@ -126,7 +152,7 @@ export class Site {
   }
 }
 
-export const untilWitnessIs = (db: Board, state: string): Promise<void> =>
+export const untilWitnessIs = (db: Pick<Board, 'cluster'>, state: string): Promise<void> =>
   until(`the witness is ${state}`, () => db.cluster.status().witness === state)
 
 export const untilSaved = (host: BoardHost): Promise<void> =>

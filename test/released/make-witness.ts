@@ -1,5 +1,6 @@
 /**
- * Lets a released build write a room of `board.ts` with a witness, and so of level 3:
+ * Lets a released build write a room of `board.ts` with a witness. It has level 3 in release 0.4,
+ * and level 4 from 0.5 on.
  *
  *   witness, running   the witness after it was closed, and its files as a kill leaves them. It has
  *                      a snapshot, and entries after it

@@ -1,10 +1,11 @@
 /**
- * Writes the stores of a release, which the tests then open with every later build:
+ * Writes the stores of a release, which the tests then open with every later build.
+ * `npm run release` calls it:
  *
- *   node test/released/make.mjs PACKAGE RELEASE
+ *   node test/released/make.mjs PACKAGE TARGET
  *
- * PACKAGE is the folder of the released package, with its `dist/` and its dependencies. RELEASE is
- * the name of the new folder beside this file: the release's number. Fixtures that exist are kept.
+ * PACKAGE is the folder of the released package, with its `dist/` and its dependencies. TARGET is
+ * the folder for the fixtures. Those that exist are kept, so a new one can be tried alone.
  *
  *   node.br        an embedded database that was closed, one whose process was killed while it wrote,
  *                  and three members of a room with a prepared transaction
@@ -16,6 +17,10 @@
  *   *-tabs.br      what it stores in a browser profile with shared tabs (`make-tabs.ts`)
  *   witness.br     a witness of that application, and its devices (`make-witness.ts`)
  *   shop.br        waiting drafts of `shop.ts` with generated ids, and a fork (`make-shop.ts`)
+ *   moves.br       sealed and moved rooms of `album.ts`, and devices between them (`make-moves.ts`)
+ *   uploads.br     its unfinished uploads (`make-uploads.ts`)
+ *   imports.br     its unfinished imports (`make-imports.ts`)
+ *   operators.br   its waiting drafts with operators (`make-operators.ts`)
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers
  *   *.d.ts         the types of the package
@@ -32,9 +37,9 @@ import { findChromium } from '../browser/find-chromium.mjs'
 import '../runner/typescript-loader.mjs'
 
 const here = import.meta.dirname
-const [packageFolder, release, killedFolder] = process.argv.slice(2)
-if (packageFolder === undefined || release === undefined) {
-  console.error('usage: node test/released/make.mjs PACKAGE RELEASE')
+const [packageFolder, target, killedFolder] = process.argv.slice(2)
+if (packageFolder === undefined || target === undefined) {
+  console.error('usage: node test/released/make.mjs PACKAGE TARGET')
   process.exit(2)
 }
 const dist = join(resolve(packageFolder), 'dist')
@@ -50,12 +55,11 @@ async function bundled(name, external = []) {
   return (await build({ entryPoints, absWorkingDir: here, ...options })).outputFiles[0].text
 }
 
-const target = join(here, release)
-
 if (killedFolder === undefined) await makeAll()
 else await writeUntilKilled(killedFolder)
 
 async function makeAll() {
+  if (findChromium() === undefined) throw new Error('Chromium was not found: install it, or set CHROMIUM_PATH')
   // Each part is named by the fixture that it writes last.
   const parts = {
     node: writeNode,
@@ -63,12 +67,17 @@ async function makeAll() {
     board: writeBoard,
     witness: writeWitness,
     shop: writeShop,
+    moves: async folder => writeAlbum('moves', (await import('./make-moves.ts')).makeMoves, folder),
+    uploads: async folder => writeAlbum('uploads', (await import('./make-uploads.ts')).makeUploads, folder),
+    imports: async folder => writeAlbum('imports', (await import('./make-imports.ts')).makeImports, folder),
+    operators: async folder => writeAlbum('operators', (await import('./make-operators.ts')).makeOperators, folder),
     'indexeddb-tabs': writeTabs,
     package: writeCode,
   }
   mkdirSync(target, { recursive: true })
   for (const [name, write] of Object.entries(parts)) {
     if (existsSync(join(target, `${name}.br`))) continue
+    console.log(`  ${name}`)
     const folder = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
     await write(folder).finally(() => rmSync(folder, { recursive: true }))
   }
@@ -112,6 +121,13 @@ async function writeWitness(folder) {
 async function writeShop(folder) {
   const { makeShop } = await import('./make-shop.ts')
   writeFixture(join(target, 'shop'), await makeShop({ open, createHost }, folder))
+}
+
+async function writeAlbum(name, make, folder) {
+  const { AlbumSite } = await import('./album-site.ts')
+  const site = new AlbumSite({ ...released, createHost }, folder, name)
+  const facts = await make(site).finally(() => site.close())
+  writeFixture(join(target, name), { ...facts, files: filesIn(folder), endedMs: Date.now() })
 }
 
 async function writeTabs(folder) {
@@ -167,10 +183,11 @@ async function makeSolo(dir) {
   await db.close()
 }
 
-function makeKilled(dir) {
-  const child = fork(import.meta.filename, [packageFolder, release, dir])
+async function makeKilled(dir) {
+  const child = fork(import.meta.filename, [packageFolder, target, dir])
   child.on('message', () => child.kill('SIGKILL'))
-  return new Promise(done => child.on('exit', done))
+  await new Promise(done => child.on('exit', done))
+  if (!child.killed) throw new Error('the writer has ended before it was killed')
 }
 
 async function writeUntilKilled(dir) {

@@ -4,7 +4,8 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
 export type TcpProxy = Awaited<ReturnType<typeof startProxy>>
 
-export async function startProxy(port: number, roundTripMs = 0) {
+/** @param ownPort Where the proxy listens. By default, on any free port. */
+export async function startProxy(port: number, roundTripMs = 0, ownPort = 0) {
   const sockets = new Set<Socket>()
   const answering = new Set<Socket>()
   let held: (() => void)[] | undefined
@@ -12,6 +13,7 @@ export async function startProxy(port: number, roundTripMs = 0) {
   let carried = 0
   /** Until the cut. */
   let answersLeft = Infinity
+  let holdsAtBytes = Infinity
 
   const pass = (deliver: () => void): void => {
     if (held !== undefined) held.push(deliver)
@@ -28,6 +30,7 @@ export async function startProxy(port: number, roundTripMs = 0) {
     from.on('data', bytes => (isAnswer && answersLeft-- === 0 ? cut() : pass(() => to.write(bytes))))
     from.on('data', ({ length }) => {
       carried += length
+      if (carried >= holdsAtBytes) held ??= []
     })
     from.on('error', () => {})
     from.on('close', () => {
@@ -42,7 +45,7 @@ export async function startProxy(port: number, roundTripMs = 0) {
     forward(client, upstream, false)
     forward(upstream, client, true)
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await once(server.listen(ownPort, '127.0.0.1'), 'listening')
   return {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     /** How many it has accepted so far. */
@@ -61,7 +64,13 @@ export async function startProxy(port: number, roundTripMs = 0) {
     hold(): void {
       held ??= []
     },
+    /** Begins to hold after the packet with which so many further bytes have passed. */
+    holdAfter(bytes: number): void {
+      holdsAtBytes = carried + bytes
+    },
+    isHolding: () => held !== undefined,
     release(): void {
+      holdsAtBytes = Infinity
       const waiting = held ?? []
       held = undefined
       for (const deliver of waiting) pass(deliver)

@@ -1,0 +1,65 @@
+/**
+ * Runs the servers and devices of `album.ts` with one build. Devices reach their server over a line
+ * that can hold its traffic.
+ */
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
+import type { TcpProxy } from '../support/tcp-proxy.ts'
+import { type Album, album, albumRules, firstNotes, type Operators } from './album.ts'
+import type { Build } from './app.ts'
+import { Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-site.ts'
+import type { HostBuild } from './builds.ts'
+
+export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators'
+
+type AlbumBuild = Build & HostBuild & WitnessBuild & Operators
+
+export class AlbumSite extends Site {
+  readonly build: AlbumBuild
+  private readonly port: number
+
+  constructor(build: AlbumBuild, folder: string, fixture: AlbumFixture) {
+    super(folder)
+    this.build = build
+    this.port = storedPorts[fixture]
+  }
+
+  async startWitness(name = 'witness'): Promise<TcpProxy> {
+    return this.line(await this.witness(this.build, name, 0), this.port)
+  }
+
+  async startHost(): Promise<TcpProxy> {
+    const listener = await this.listen()
+    const host = await this.host(this.build, 'host', { rules: albumRules }, listener)
+    if ((await host.rooms.list()).length === 0) await host.rooms.create('home')
+    return this.line(listener, this.port)
+  }
+
+  openPeer(name: string): Promise<Album> {
+    return this.peer<Album>(this.build, name, { ...album, jobs: undefined, actions: undefined })
+  }
+
+  openUser(name: string): Promise<Album> {
+    return this.user<Album>(this.build, name, { url: `http://127.0.0.1:${this.port}/db` }, album)
+  }
+
+  /** Opens a new device, and shares the notes from there. */
+  async found(name: string, { notes = firstNotes, witness = true } = {}): Promise<{ db: Album; link: string }> {
+    const db = await this.openPeer(name)
+    await db.collections.notes.insertMany(notes)
+    const link = await db.cluster.share({ via: `ws://127.0.0.1:${this.port}/signal`, witness })
+    if (witness) await untilWitnessIs(db, 'ok')
+    return { db, link }
+  }
+
+  async joined(name: string, link: string): Promise<Album> {
+    const db = await this.openPeer(name)
+    await db.cluster.join(link)
+    return db
+  }
+
+  /** The copy of an open store has the files that a kill would leave. */
+  copy(name: string, to: string): void {
+    cpSync(join(this.folder, name), join(this.folder, to), { recursive: true })
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * A fourth application, as its author wrote it for release 0.5: notes with large photos, which it
+ * edits with operators. The recorded stores have exactly this content.
+ */
+import { createHash } from 'node:crypto'
+import { z } from 'zod'
+import type * as node from '../../platform/node/entry.ts'
+import { collection } from '../../src/collections/define.ts'
+import { rules as boardRules } from './board.ts'
+
+const schema = z.object({
+  id: z.string(),
+  likes: z.number(),
+  tags: z.array(z.string()),
+  place: z.object({ name: z.string(), visits: z.number() }),
+  photo: z.instanceof(Blob).optional(),
+})
+
+const collections = { notes: collection({ schema, key: 'id', indexes: { likes: ['likes'] } }) }
+
+export const album = { collections, mutators: {} }
+
+export type Album = node.Database<typeof collections>
+
+export type Note = z.output<typeof schema>
+
+export type Operators = Pick<typeof node, 'increment' | 'arrayUnion' | 'arrayRemove' | 'patch'>
+
+export const albumRules: node.Rules = {
+  ...boardRules,
+  collections,
+  read: () => [{ notes: true }],
+  write: { notes: { collection: 'notes', allow: () => true } },
+}
+
+export const noteOf = (id: string): Note => ({ id, likes: 1, tags: ['new', 'sun'], place: { name: id, visits: 1 } })
+
+/** Above the size from which a write travels in parts. */
+export const photoBytes = 400_000
+
+/** Its bytes are always the same, and cannot be compressed. */
+export const sunset: Note = {
+  ...noteOf('sunset'),
+  photo: new Blob([createHash('shake256', { outputLength: photoBytes }).update('sunset').digest()]),
+}
+
+export const firstNotes = [noteOf('beach'), noteOf('city'), noteOf('hike')]
+
+export const draftsOfEditing = 4
+
+/** @param operators Of the build that has opened the database. */
+export async function leaveEditing(db: Album, operators: Operators): Promise<void> {
+  const { increment, arrayUnion, arrayRemove, patch } = operators
+  const { notes } = db.draft
+  notes.delete('city')
+  notes.update('hike', { likes: increment(2), tags: arrayUnion('sun', 'steep') })
+  notes.update('hike', { tags: arrayRemove('new') })
+  await notes.update('hike', { place: patch({ visits: increment(1) }) }).kept
+}
+
+/** The first notes, once each draft of `leaveEditing` has taken effect once. */
+export const editedNotes: Note[] = [
+  noteOf('beach'),
+  { id: 'hike', likes: 3, tags: ['sun', 'steep'], place: { name: 'hike', visits: 2 } },
+]
