@@ -1,0 +1,40 @@
+/** The command line of `npm run release`. */
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { recordCommit } from './record.ts'
+import { release } from './release.ts'
+
+const description = `Makes a release of a commit:
+
+  1. builds the commit in a temporary folder, with its own dependencies
+  2. records its stores, types and code in test/released
+  3. dates its section of CHANGELOG.md, and opens the next one
+  4. sets the next version in the package, the examples and the manual
+
+It needs a clean work tree, and Chromium. After a failure, no file has changed.
+It commits, tags, pushes and publishes nothing.`
+
+const program = new Command('npm run release --')
+  .description(description)
+  .argument('[commit]', 'HEAD or one of its ancestors', 'HEAD')
+  .option('--next <version>', 'the next version, such as 1.0.0 (default: the next minor version)')
+  .showHelpAfterError('Add --help to see the usage.')
+  .parse()
+
+// Without these handlers, the process would end before it has removed its temporary folder.
+const interruption = new AbortController()
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort())
+
+try {
+  await release({
+    root: join(import.meta.dirname, '../..'),
+    commit: program.processedArgs[0],
+    next: program.opts<{ next?: string }>().next,
+    date: new Date().toISOString().slice(0, 10),
+    record: job => recordCommit(job, interruption.signal),
+    report: console.log,
+  })
+} catch (error) {
+  console.error(`No release was made: ${interruption.signal.aborted ? 'interrupted' : (error as Error).message}`)
+  process.exitCode = 1
+}

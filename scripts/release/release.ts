@@ -1,0 +1,85 @@
+/**
+ * The steps of a release. All refusals come before the slow recording, and the checkout changes
+ * only after it.
+ */
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { datedChangelog } from './changelog.ts'
+import { askGit, git } from './git.ts'
+import type { Recording } from './record.ts'
+import { typeChecksOf } from './type-checks.ts'
+import { nextVersion, releaseOf, versionEdits } from './versions.ts'
+
+export interface ReleaseOptions {
+  readonly root: string
+  readonly commit: string
+  readonly next?: string | undefined
+  readonly date: string
+  record(recording: Recording): Promise<void>
+  report(line: string): void
+}
+
+export async function release(options: ReleaseOptions): Promise<void> {
+  const { root, commit, date, record, report } = options
+  const head = cleanHead(root)
+  const hash = askGit(root, 'rev-parse', '--quiet', '--verify', '--end-of-options', `${commit}^{commit}`)?.trim()
+  if (hash === undefined) throw new Error(`"${commit}" names no commit; find one with git log`)
+  if (askGit(root, 'merge-base', '--is-ancestor', hash, head) === undefined)
+    throw new Error(`${commit} is not an ancestor of HEAD; check out a branch that has it`)
+
+  const versionAt = (at: string): string => JSON.parse(git(root, 'show', `${at}:package.json`)).version
+  const version = versionAt(hash)
+  const name = releaseOf(version)
+  const folder = `test/released/${name}`
+  if (existsSync(join(root, folder)))
+    throw new Error(`release ${name} is already recorded in ${folder}; name a commit with a later version`)
+  if (versionAt(head) !== version)
+    throw new Error(`${commit} has version ${version}, but HEAD has ${versionAt(head)}; name a commit of that version`)
+
+  const next = nextVersion(version, options.next)
+  const heading = `${name} (${date}, ${hash.slice(0, 8)})`
+  const changelogAt = (at: string): string => git(root, 'show', `${at}:CHANGELOG.md`)
+  const texts = new Map([
+    ...versionEdits(root, version, next),
+    ['CHANGELOG.md', datedChangelog(changelogAt(head), changelogAt(hash), { version, heading, next })],
+    [`test/released/types-${name}.ts`, typeChecksOf(name)],
+  ])
+
+  report(`releasing ${heading}`)
+  const scratch = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
+  try {
+    const target = join(scratch, name)
+    await record({ root, hash, scratch, target, report })
+    if (cleanHead(root) !== head) throw new Error('HEAD has moved during the recording; run the command again')
+    writeAllOrNothing(root, texts, target, folder)
+  } finally {
+    rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
+  }
+  for (const path of [folder, ...texts.keys()]) report(`wrote ${path}`)
+  report(`Release ${name} is recorded, and the package is ${next}. Review the changes, and commit them.`)
+}
+
+function cleanHead(root: string): string {
+  const changes = git(root, 'status', '--porcelain', '--untracked-files=normal').trimEnd()
+  if (changes !== '') throw new Error(`the work tree has changes; commit or stash them first:\n${changes}`)
+  return git(root, 'rev-parse', 'HEAD').trim()
+}
+
+/** Synchronous, so that no signal handler runs between two files. */
+function writeAllOrNothing(root: string, texts: ReadonlyMap<string, string>, recorded: string, folder: string): void {
+  const undo = [() => rmSync(join(root, folder), { recursive: true, force: true })]
+  try {
+    cpSync(recorded, join(root, folder), { recursive: true })
+    for (const [name, text] of texts) {
+      const path = join(root, name)
+      const before = existsSync(path) ? readFileSync(path) : undefined
+      undo.push(() => (before === undefined ? rmSync(path, { force: true }) : writeFileSync(path, before)))
+      writeFileSync(path, text)
+    }
+  } catch (error) {
+    // The folder goes first, which frees space on a full disk. The file that has failed comes last.
+    for (const step of undo) step()
+    throw error
+  }
+}
