@@ -55,6 +55,12 @@ async function bundled(name, external = []) {
   return (await build({ entryPoints, absWorkingDir: here, ...options })).outputFiles[0].text
 }
 
+// The applications have open rules on purpose. Each host warns of them, which buries the progress.
+const { warn } = console
+console.warn = (first, ...rest) => {
+  if (!/^harmonydb host: WARNING: .*\bmembers\b/.test(first)) warn(first, ...rest)
+}
+
 if (killedFolder === undefined) await makeAll()
 else await writeUntilKilled(killedFolder)
 
