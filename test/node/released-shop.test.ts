@@ -111,11 +111,18 @@ describe.each(releasesWith('shop'))('the drafts of release %s', release => {
     const offline = await site.user<Shop>(current, name, listener, options)
     const screen = await openScreen(offline, name)
     await first.close()
-    await goShopping(offline, name, screen)
+    const shown = await goShopping(offline, name, screen)
     await offline.close()
     const host = await site.host(released, 'host', { rules: shopRules }, listener)
     await host.use('home', db => db.put('kitchen', { inStock: ['eggs'] }))
     const db = await site.user<Shop>(current, name, listener, options)
+    if (release !== '0.4') {
+      // Later hosts move no id, so only the draft for the missing document is refused.
+      const { eggs, ...meant } = meantRows(shown, name)
+      expect(await refusals(db)).toEqual(['draft.items.update: ABSENT'])
+      expect(await committedRows(db, name)).toEqual(meant)
+      return
+    }
     expect(await refusals(db)).toEqual(['draft.items.update: ABSENT', 'buy: ABSENT', 'draft.items.put: ABSENT'])
     const { flour, milk, sugar } = await committedRows(db, name)
     expect([flour, milk?.notes, sugar?.isBought]).toEqual([undefined, [], false])

@@ -28,6 +28,8 @@ const pairs = releasesWith('board').flatMap(release => [
   [thisBuild, release],
 ])
 
+const isAfter04 = (build: string): boolean => build !== '0.3' && build !== '0.4'
+
 describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', (ofPage, ofHost) => {
   let folder: TemporaryFolder
   let site: Site
@@ -85,7 +87,7 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
         const lines = [...linesOfBurst, 'of the host']
         await host.use('home', own => own.put(key, lines))
         await expect.poll(() => live.current).toEqual(lines)
-        if (ofPage !== thisBuild) continue
+        if (!isAfter04(ofPage)) continue
         // No frame has a draft twice, or lacks one that an earlier frame had.
         const lengths = frames.map(({ length }) => length).sort((a, b) => a - b)
         expect(frames).toEqual(lengths.map(length => lines.slice(0, length)))
@@ -110,7 +112,7 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
       expect(proxy.connections()).toBeGreaterThan(2)
     })
 
-  if (ofPage === thisBuild)
+  if (isAfter04(ofPage))
     test('D24 an update is refused with its insert', async () => {
       const { shopper } = await start(shopRules)
       const [db, other] = [await shopper('guest'), await shopper('member')]
@@ -203,7 +205,7 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
       await ada.put('text', text.slice(at))
       expect(await bob.get('text')).toBe(text.slice(at))
     }
-    expect(proxy.bytes() < 5 * text.length).toBe(ofPage === thisBuild && ofHost === thisBuild)
+    expect(proxy.bytes() < 5 * text.length).toBe(isAfter04(ofPage) && isAfter04(ofHost))
   })
 
   test('drafts go on while a token is renewed', async () => {
@@ -237,7 +239,7 @@ describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', 
     await insert('a')
     const error = await insert('b').catch(error => error)
     expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('(limit bytesPerDay)') })
-    if (ofPage === thisBuild) expect(limitOf(error)).toBe('bytesPerDay')
+    if (isAfter04(ofPage)) expect(limitOf(error)).toBe('bytesPerDay')
   })
 
   test('a member learns of its removal', async () => {
