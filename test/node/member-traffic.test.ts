@@ -79,7 +79,11 @@ test('indexed documents take about their size as JSON, in each direction', async
   const { visit } = await start()
   const { length } = JSON.stringify(cards)
   expect(await visit('ada', db => db.collections.cards.insertMany(cards))).toBeLessThan(1.5 * length)
-  expect(await visit('bob', async db => expect(await db.collections.cards.count()).toBe(500))).toBeLessThan(length)
+  expect(
+    await visit('bob', async db =>
+      expect(await db.collections.cards.count({}, { consistency: 'linearizable' })).toBe(500),
+    ),
+  ).toBeLessThan(length)
 })
 
 test.each(['sleeps', 'restarts'])('a member gets only the keys that it has missed, if its room %s', async event => {
@@ -98,7 +102,8 @@ test.each(['sleeps', 'restarts'])('a member gets only the keys that it has misse
   if (event === 'restarts') await host.close().then(startHost)
   else await until('the room sleeps', () => host.stats().awake === 0)
   const returning = await visit('bob', async db => {
-    const found = await db.collections.notes.find()
+    // With `offline: true`, a default read uses the copy if the download takes over 1.5 seconds.
+    const found = await db.collections.notes.find({}, { consistency: 'linearizable' })
     expect(found.map(({ text }) => text)).toEqual(notes.map(({ text }) => '!'.repeat(10) + text))
     expect(Buffer.compare(found[1]!.photo!, notes[1]!.photo!)).toBe(0)
   })

@@ -10,8 +10,11 @@ import { type SharedWatch, SharedWatches } from '../../../src/sync/server/shared
 import { openLoneCore } from '../../support/lone-core.ts'
 import { seedsOf } from '../../support/seeds.ts'
 
-/** No checkpoint cuts the log, so guests need no resync. */
-const wholeLogBytes = 64 * 1024 * 1024
+/**
+ * No checkpoint cuts the log, so guests need no resync. A cheap one comes after an eighth of this,
+ * and a seed writes up to 24 MB.
+ */
+const wholeLogBytes = 256 * 1024 * 1024
 
 it('delivers what each guest has missed, from the shared commits or from the log', async () => {
   for (const seed of seedsOf(5, 200)) {
