@@ -23,14 +23,16 @@ import { current, load, thisBuild } from './any-build.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 
 const pairs = releasesWith('board').flatMap(release => [
-  [release, release],
   [release, thisBuild],
   [thisBuild, release],
 ])
 
 const isAfter04 = (build: string): boolean => build !== '0.3' && build !== '0.4'
 
-describe.each([...pairs, [thisBuild, thisBuild]])('a page of %s, a host of %s', (ofPage, ofHost) => {
+/** A release beside itself runs none of our code. The newest one is the control for the others. */
+const equalPairs = [releasesWith('board').at(-1)!, thisBuild].map(build => [build, build])
+
+describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, ofHost) => {
   let folder: TemporaryFolder
   let site: Site
   let proxy: TcpProxy
