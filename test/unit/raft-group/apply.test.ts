@@ -97,6 +97,18 @@ describe('the state machine of a group', () => {
     expect(get(bytes(7))).toEqual(bytes(2))
   })
 
+  it('a write conflicts if a key of a range that it has read has a newer value', () => {
+    const { run, get } = machine()
+    run({ type: 'openSession', session })
+    const { outcome } = run(put(1, 7, 1)) as AppliedWrite
+    if (outcome.type !== 'committed') throw new Error(outcome.type)
+    const ranges = [{ from: bytes(7), to: bytes(8), at: outcome.at, count: 1 }]
+    expect(run(put(2, 9, 1, { ranges }))).toMatchObject({ outcome: { type: 'committed' } })
+    run(put(3, 7, 2))
+    expect(run(put(4, 9, 2, { ranges }))).toMatchObject({ outcome: { type: 'conflict' } })
+    expect(get(bytes(9))).toEqual(bytes(1))
+  })
+
   it('pitfall 27: without a session nothing is executed', () => {
     const { run, get } = machine()
     expect(run(put(1, 7, 1))).toMatchObject({ outcome: { type: 'noSession' } })
