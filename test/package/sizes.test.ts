@@ -1,35 +1,16 @@
 /**
  * Budgets for what a browser loads, in KiB after gzip. A part above its budget fails, and the
  * message names the modules that have grown since `sizes.json` was written. If the growth is worth
- * it, raise the budget and write that file again:
+ * it, raise the budget in `size-budgets.ts`, and write that file again:
  *
- *   NOTE_SIZES=1 npx vitest run --project package sizes
+ *   node test/package/note-sizes.mjs
  */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { filesOf, grown, type Part, sizeOf, workerPart } from './built-files.ts'
+import { grown, type Part, sizeOf } from './built-files.ts'
+import { all, notes, parts } from './size-budgets.ts'
 
-const notes = new URL('sizes.json', import.meta.url)
 const noted = JSON.parse(readFileSync(notes, 'utf8')) as Record<string, Part['modules']>
-
-const imported = filesOf('platform/browser/page/entry.ts')
-const opened = filesOf('platform/browser/page/open.ts')
-const all = new Set([...imported, ...opened])
-
-const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
-  'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 94, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 340, part: workerPart() },
-  collections: { budgetKiB: 99, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
-  'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  'live queries': { budgetKiB: 10, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 60, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
-  'encryption of drafts': {
-    budgetKiB: 10,
-    part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
-  },
-  guests: { budgetKiB: 57, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
-}
 
 for (const [name, { budgetKiB, part }] of Object.entries(parts)) {
   it(`${name}: at most ${budgetKiB} KiB`, () => {
@@ -52,9 +33,4 @@ it('collections do not load the Unicode tables by themselves', () => {
 it('a page that opens a database loads no code of the store, of Raft or of the mesh', () => {
   const { modules } = sizeOf(all)
   expect(Object.keys(modules).filter(module => /^src\/(peer-files|raft|mesh)\//.test(module))).toEqual([])
-})
-
-it.runIf(process.env.NOTE_SIZES === '1')('notes the sizes', () => {
-  const sizes = Object.entries(parts).map(([name, { part }]) => [name, part.modules])
-  writeFileSync(notes, `${JSON.stringify(Object.fromEntries(sizes), undefined, 2)}\n`)
 })

@@ -4,32 +4,17 @@
  * of the consensus core and a few of whole clusters; `DEEP=1` runs all.
  */
 import { afterAll, describe, expect, it } from 'vitest'
-import type * as Runs from '../../tools/runs/run.ts'
-import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
-import type * as Network from '../unit/raft/network-run.ts'
+import { expectToApply, removeBundles } from '../support/mutated-bundle.ts'
+import { failureOf } from '../support/mutated-tests.ts'
+import { inClusters, inConsensus, seedsMax } from './mutation-searches.ts'
 import { elusive, type NamedMutation, ofClusters, ofConsensus } from './mutations.ts'
-import { firstBroken } from './seeds.ts'
+import type { firstBroken } from './seeds.ts'
 
 const deep = process.env.DEEP === '1'
-const seedsMax = 500
 /** The first seeds find these. */
 const usual = ['terms and votes are not written', 'closing tabs may vote beside a server']
 
 afterAll(removeBundles)
-
-async function inConsensus(mutation: NamedMutation): ReturnType<typeof firstBroken> {
-  const { runNetwork } = (await import(await bundle('test/unit/raft/network-run.ts', mutation))) as typeof Network
-  const run = (seed: number): string[] => {
-    runNetwork(seed)
-    return []
-  }
-  return firstBroken(seedsMax, run, mutation.seed)
-}
-
-async function inClusters(mutation: NamedMutation): ReturnType<typeof firstBroken> {
-  const { runCluster } = (await import(await bundle('tools/runs/run.ts', mutation))) as typeof Runs
-  return firstBroken(seedsMax, seed => runCluster(seed).violations, mutation.seed)
-}
 
 function expectFound(mutation: NamedMutation, { what, seed }: Awaited<ReturnType<typeof firstBroken>>): void {
   if (deep) console.log(`${mutation.name}: seed ${seed}, ${what}`)
@@ -48,10 +33,8 @@ describe('mutations of consensus', () => {
     expectFound(mutation, await inClusters(mutation))
   })
 
-  it.runIf(deep).each(elusive)('$name: looked for', async mutation => {
-    for (const [where, search] of Object.entries({ inConsensus, inClusters })) {
-      const { what, seed } = await search(mutation)
-      console.log(`${mutation.name}: ${where} ${what === undefined ? `not in ${seed} seeds` : `seed ${seed}, ${what}`}`)
-    }
+  it.each(elusive)('$name: found by a test of its own', async mutation => {
+    expect(await failureOf(mutation.foundBy)).toBeUndefined()
+    expect(await failureOf(mutation.foundBy, mutation)).toBeDefined()
   })
 })

@@ -4,6 +4,7 @@
  * so that the list stays up to date.
  */
 import type { Mutation } from '../support/mutated-bundle.ts'
+import type { NamedTests } from '../support/mutated-tests.ts'
 import type { runs } from './spaces-run.ts'
 
 export interface NamedMutation extends Mutation {
@@ -230,32 +231,37 @@ export const ofClusters: readonly NamedMutation[] = [
 ]
 
 /**
- * Neither finds these in 500 seeds. Some have tests of their own. `DEEP=1` tries them as well, and
- * reports the result.
+ * Neither finds these in 500 seeds (`search-mutations.mjs` tries again). So each has a test of its
+ * own.
  */
-export const elusive: readonly NamedMutation[] = [
+export const elusive: readonly (NamedMutation & { readonly foundBy: NamedTests })[] = [
   {
     name: 'configurations are not rolled back with their entries',
+    foundBy: ['unit/raft/pitfalls', 'rolled back when its entry is truncated'],
     file: 'src/raft/follower.ts',
     edits: [['  state.configurations.truncate(from)\n', '']],
   },
   {
     name: 'messages of earlier terms are accepted',
+    foundBy: ['golden/raft/raft', 'checkquorum.txt'],
     file: 'src/raft/raft.ts',
     edits: [['      this.answerStale(message)\n      return\n', '      this.answerStale(message)\n']],
   },
   {
     name: 'configurations change while a change is pending',
+    foundBy: ['unit/raft/pitfalls', 'one change at a time'],
     file: 'src/raft/leader.ts',
     edits: [["if (!knowsCommit(state) || changePending(state)) return { ok: false, reason: 'pending' }", '']],
   },
   {
     name: 'a snapshot has no configuration',
+    foundBy: ['unit/raft/pitfalls', 'from a snapshot'],
     file: 'src/raft/follower.ts',
     edits: [['    state.configurations = new ConfigurationHistory(base, [])\n', '']],
   },
   {
     name: 'a repeated write is executed again',
+    foundBy: ['unit/raft-group/apply', 'a repeated serial'],
     file: 'src/raft-group/state-machine/sessions.ts',
     edits: [
       [

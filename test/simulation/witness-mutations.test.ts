@@ -1,49 +1,9 @@
 /** Would the tests of the witness notice a broken rule? By default a few; `DEEP=1` tries all. */
-import { dirname, join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import type * as Collected from '../support/collected-tests.ts'
-import { bundle, expectToApply, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
+import { expectToApply, removeBundles } from '../support/mutated-bundle.ts'
+import { failureOf, isGolden } from '../support/mutated-tests.ts'
 import { isDeep } from '../support/seeds.ts'
-import { type WitnessMutation, witnessMutations } from './witness-mutations.ts'
-
-const isGolden = (file: string): boolean => file.startsWith('golden/')
-
-/** The error of the first of these tests that fails. */
-async function failureOf([name, part]: WitnessMutation['foundBy'], ...mutations: readonly Mutation[]) {
-  const file = `test/${name}.test.ts`
-  const pathOf = (path: string): string => JSON.stringify(join(import.meta.dirname, '..', path))
-  const collector = pathOf('support/collected-tests.ts')
-  const exported = `; export { collected } from ${collector}`
-  const collecting: readonly Mutation[] = isGolden(name)
-    ? [
-        {
-          file: 'test/golden/blocks.ts',
-          edits: [
-            ["'vitest'", collector],
-            ['process.env.UPDATE_GOLDEN', 'undefined'],
-          ],
-        },
-        {
-          file,
-          edits: [
-            ['import.meta.dirname', pathOf(dirname(name))],
-            ["blocks.ts'", `blocks.ts'${exported}`],
-          ],
-        },
-      ]
-    : [{ file, edits: [["'vitest'", collector + exported]] }]
-  // The large sizes of a deep run would find nothing more.
-  const small: Mutation = { file: 'test/support/seeds.ts', edits: [['const isDeep =', 'const isDeep = false &&']] }
-  const { collected } = (await import(await bundle(file, small, ...collecting, ...mutations))) as typeof Collected
-  const tests = collected.filter(({ title }) => title.includes(part))
-  expect(tests, part).not.toEqual([])
-  try {
-    for (const { run } of tests) await run()
-    return undefined
-  } catch (error) {
-    return String(error)
-  }
-}
+import { witnessMutations } from './witness-mutations.ts'
 
 afterAll(removeBundles)
 

@@ -1,10 +1,10 @@
 /** Breaks each rule and hard case of the witness (`docs/internals/witness.md`). */
 import type { Mutation } from '../support/mutated-bundle.ts'
+import type { NamedTests } from '../support/mutated-tests.ts'
 
 export interface WitnessMutation extends Mutation {
   readonly name: string
-  /** A test file below `test/`, and a part of the title of the test that must fail. */
-  readonly foundBy: readonly [file: string, title: string]
+  readonly foundBy: NamedTests
 }
 
 export const witnessMutations: readonly WitnessMutation[] = [

@@ -17,3 +17,5 @@ export function test(title: string, ...rest: readonly unknown[]): void {
 test.each = (rows: readonly unknown[]) => (title: string, body: Body) => {
   for (const row of rows) test(title, () => body(...[row].flat()))
 }
+
+export { test as it }

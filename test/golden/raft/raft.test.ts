@@ -1,8 +1,5 @@
-/** Runs the transcripts in this folder. */
-import { describe } from 'vitest'
+/** Runs the transcripts of the consensus core in this folder. */
 import { testTranscripts } from '../blocks.ts'
 import { RaftScript } from './script.ts'
 
-describe('transcripts of the consensus core', () => {
-  testTranscripts(import.meta.dirname, () => new RaftScript())
-})
+testTranscripts(import.meta.dirname, () => new RaftScript())

@@ -83,6 +83,17 @@ describe('membership', () => {
     expect(group.change(3, [1, 2])).toBe('ok')
   })
 
+  test('a follower that has missed a change of the voters learns it from a snapshot', () => {
+    const group = new Group({ voters: [1, 2, 3], waiting: [4] })
+    group.elect(1)
+    group.cut(3)
+    expect(group.change(1, [1, 2, 3, 4])).toBe('ok')
+    group.tickAll(2)
+    expect(group.voters(3)).toBe('1 2 3')
+    group.node(3).install(group.node(1))
+    expect(group.voters(3)).toBe('1 2 3 4')
+  })
+
   test('pitfall 2: the leader dies right after a change of an even group is committed, and the others continue', () => {
     // With an even number of voters, a change that took effect only when applied could leave a
     // group that can elect no leader.

@@ -1,0 +1,24 @@
+/** The parts that a browser loads, each with its budget in KiB after gzip. */
+import { filesOf, type Part, sizeOf, workerPart } from './built-files.ts'
+
+/** The bytes of each part's modules when its budget was last set. */
+export const notes = new URL('sizes.json', import.meta.url)
+
+const imported = filesOf('platform/browser/page/entry.ts')
+const opened = filesOf('platform/browser/page/open.ts')
+export const all = new Set([...imported, ...opened])
+
+export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
+  'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
+  'a page that opens a database': { budgetKiB: 94, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 340, part: workerPart() },
+  collections: { budgetKiB: 99, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
+  'live queries': { budgetKiB: 10, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
+  drafts: { budgetKiB: 60, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
+  'encryption of drafts': {
+    budgetKiB: 10,
+    part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
+  },
+  guests: { budgetKiB: 57, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
+}
