@@ -18,8 +18,9 @@ import {
 } from '../../src/database/text/tagged-json.ts'
 import { parseRecord } from '../../tools/cli/import-records.ts'
 import { type Line, linesOf } from '../../tools/cli/lines.ts'
+import { casesOf } from '../support/seeds.ts'
 
-const numRuns = process.env.DEEP === '1' ? 20_000 : 500
+const numRuns = casesOf(500, 20_000)
 const deep = { numRuns }
 
 const tags = [

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../platform/node/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/index.ts'
-import { firstSeed } from '../support/seeds.ts'
+import { casesOf, firstSeed } from '../support/seeds.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { checkStore, openLocal, unsyncedFiles } from './local-kit.ts'
 
@@ -113,9 +113,13 @@ async function outcome(what: string): Promise<string> {
   }
 }
 
-/** One random position in each of `count` equal parts of [from, to); all positions with DEEP=1. */
-function sample(from: number, to: number, count: number): number[] {
-  if (deep || count >= to - from) return Array.from({ length: to - from }, (_, i) => from + i)
+/** In the unused parts of a file, a deep run takes one position of so many. */
+const unusedStep = 61
+
+/** One random position in each of some equal parts of [from, to); all positions with DEEP=1. */
+function sample(from: number, to: number, usualCount: number, deepStep = 1): number[] {
+  const count = casesOf(usualCount, (to - from) / deepStep)
+  if (count >= to - from) return Array.from({ length: to - from }, (_, i) => from + i)
   const random = seededRandom(`sample ${seed} ${from}`)
   const step = (to - from) / count
   return Array.from({ length: count }, (_, i) => from + Math.floor((i + random.unit()) * step))
@@ -144,12 +148,12 @@ describe('pitfall 44: one flipped bit', () => {
       for (const at of sample(headBytes, headBytes + logFrom, 6))
         expect([at, await flip(log, at)]).toEqual([at, 'whole'])
       for (const at of sample(0, 64, 8)) expect([at, await flip(log, at)]).toEqual([at, 'CORRUPT'])
-      for (const at of sample(64, headBytes, 4).filter(one => !deep || one % 61 === 0)) {
+      for (const at of sample(64, headBytes, 4, unusedStep)) {
         expect([at, await flip(log, at)]).toEqual([at, 'whole'])
       }
       const size = whole.get(log)!.length
       // After the log's end, damage looks like a torn write that was never acknowledged.
-      for (const at of sample(headBytes + logUsed + 100, size, 6).filter(one => !deep || one % 61 === 0)) {
+      for (const at of sample(headBytes + logUsed + 100, size, 6, unusedStep)) {
         expect([at, await flip(log, at)]).toEqual([at, 'whole'])
       }
     },
@@ -202,7 +206,7 @@ describe('pitfall 44: cut off', () => {
       for (const length of [0, 1, 63, 64, headBytes, ...sample(65, headBytes + logUsed, 20), size - 1]) {
         expect([length, await cut(log, length)]).toEqual([length, 'CORRUPT'])
       }
-      for (const length of sample(headBytes + logUsed, size, 5).filter(one => !deep || one % 61 === 0)) {
+      for (const length of sample(headBytes + logUsed, size, 5, unusedStep)) {
         expect([length, await cut(log, length)]).toEqual([length, 'CORRUPT'])
       }
     },

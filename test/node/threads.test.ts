@@ -8,11 +8,12 @@ import { Worker } from 'node:worker_threads'
 import { afterAll, describe, expect, test } from 'vitest'
 import type { SharedPool } from '../../src/storage/buffer-pool/pool-memory.ts'
 import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
+import { casesOf } from '../support/seeds.ts'
 import { progress } from './thread-oracle.ts'
 import type { OwnerOrder, OwnerReport, ReaderOrder, ReaderReport } from './thread-worker.ts'
 
 const deep = process.env.DEEP === '1'
-const runMs = deep ? 60_000 : 400
+const runMs = casesOf(400, 60_000)
 /** The run ends with the first inconsistency, within seconds on a quiet machine. */
 const foundMsMax = 240_000
 const readers = 3

@@ -7,10 +7,11 @@
 import { Worker } from 'node:worker_threads'
 import { afterAll, describe, expect, test } from 'vitest'
 import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
+import { casesOf } from '../support/seeds.ts'
 import type { OwnerOrder, OwnerReport } from './writers-threads.ts'
 
 const deep = process.env.DEEP === '1'
-const runMs = deep ? 60_000 : 500
+const runMs = casesOf(500, 60_000)
 /** The run ends with the first inconsistency, within seconds on a quiet machine. */
 const foundMsMax = 240_000
 

@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
 import { encryptedDirectory } from '../../src/database/encryption.ts'
 import { fixedKey } from '../support/fixed-key.ts'
-import { isDeep, seedsOf } from '../support/seeds.ts'
+import { casesOf, isDeep, seedsOf } from '../support/seeds.ts'
 import { CrashRun, type Encrypt } from './crash-run.ts'
 import { makeScript, type Script } from './crash-script.ts'
 
@@ -17,8 +17,7 @@ const seeds = seedsOf(3, 6)
 
 /** Places among 1…operations: all, or a sample. */
 function places(seed: number, operations: number, samples: number): number[] {
-  const all = at === undefined && isDeep
-  return all ? Array.from({ length: operations }, (_, n) => n + 1) : sampled(seed, operations, samples)
+  return sampled(seed, operations, casesOf(samples, operations))
 }
 
 /** One place in each of `samples` equal parts. */

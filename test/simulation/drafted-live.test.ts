@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Mutator } from '../../src/api/types.ts'
 import { seededRandom } from '../../src/base/random.ts'
+import { seedsOf } from '../support/seeds.ts'
 
 const add: Mutator<number> = async (tx, by) => tx.put('sum', ((await tx.get<number>('sum')) ?? 0) + by)
 const book: Mutator<{ seat: number; by: string }> = async (tx, { seat, by }) => {
@@ -76,7 +77,7 @@ async function transfers(seed: number): Promise<{ readonly totals: readonly numb
 
 describe('live results with drafts', () => {
   it('always belong to one state, and are the data in the end', async () => {
-    for (let seed = 1; seed <= (process.env.DEEP === '1' ? 50 : 2); seed++) {
+    for (const seed of seedsOf(2, 50)) {
       const { totals, isSame } = await transfers(seed)
       expect(totals.length).toBeGreaterThan(20)
       expect(new Set(totals), `seed ${seed}`).toEqual(new Set([accounts * 100]))
@@ -85,7 +86,7 @@ describe('live results with drafts', () => {
   })
 
   it('count each draft once, whether it waits, is being sent, or is committed', async () => {
-    for (let seed = 1; seed <= (process.env.DEEP === '1' ? 50 : 2); seed++) {
+    for (const seed of seedsOf(2, 50)) {
       const cluster = simulate(`live drafts ${seed}`)
       const [other] = (await cluster.peers(2)) as [SimulatedPeer]
       const me = cluster.peer('me', { mutators: { add } })

@@ -5,6 +5,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type CheckOptions, checkHistory, historyModels } from '../../../tools/checkers/check.ts'
+import { casesOf } from '../../support/seeds.ts'
 
 type Line = Readonly<Record<string, unknown>>
 const textOf = (lines: readonly Line[]): string => lines.map(line => JSON.stringify(line)).join('\n')
@@ -280,7 +281,7 @@ describe('the decoder', () => {
         if (!report.ok) expect(report.problem).toMatch(/^line \d+: ./)
         else expect(['holds', 'violated', 'undecided']).toContain(report.value.verdict)
       }),
-      { numRuns: process.env.DEEP === '1' ? 50_000 : 2000 },
+      { numRuns: casesOf(2000, 50_000) },
     )
   })
 })

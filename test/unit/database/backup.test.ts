@@ -14,9 +14,9 @@ import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import type { Core, CoreOp, CoreScan, SpaceCore } from '../../../src/core-ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { casesOf } from '../../support/seeds.ts'
 
 const opened: Pick<Database, 'close'>[] = []
-const isDeep = process.env.DEEP === '1'
 
 interface Opened {
   readonly db: Database
@@ -136,7 +136,7 @@ test('what is restored equals what was saved, in both formats, plain and compres
         await from.db.close()
       },
     ),
-    { numRuns: isDeep ? 500 : 8 },
+    { numRuns: casesOf(8, 500) },
   )
 }, 300_000)
 

@@ -12,6 +12,7 @@ import { BTree, type BTreeSnapshot } from '../../../src/storage/btree.ts'
 import type { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
 import type { PageId } from '../../../src/storage/buffer-pool/page-source.ts'
 import { type Change, type Counted, type LongValue, nothing, type Row } from '../../../src/storage/engine.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { apply, drive, entriesOf, hex, poolOf, unhex } from './btree-kit.ts'
 import { entryOf } from './engine-kit.ts'
 import { MemorySource } from './memory-source.ts'
@@ -286,7 +287,7 @@ describe('tree', () => {
   it('equals a sorted map through misses, snapshots, checkpoints and reopening, and leaks no page', () => {
     fc.assert(
       fc.property(shapes, shape => simulate(shape, 150)),
-      { numRuns: process.env.DEEP === '1' ? 1500 : 20 },
+      { numRuns: casesOf(20, 1500) },
     )
   }, 600_000)
 

@@ -14,6 +14,7 @@ import { decodeMeta } from '../../../src/storage/meta.ts'
 import { openPagedEngine } from '../../../src/storage/open-paged-engine.ts'
 import { PendingFrees } from '../../../src/storage/page-file/pending-frees.ts'
 import type { PagedEngine } from '../../../src/storage/paged-engine.ts'
+import { casesOf, seedsOf } from '../../support/seeds.ts'
 import { applyTo, entryOf, expected, type Model, randomBytes } from './engine-kit.ts'
 import { mustOpenStore, type Shape, TestPages } from './store-kit.ts'
 
@@ -240,7 +241,7 @@ const configs = fc.record({
 
 describe('paged engine', () => {
   it('equals a sorted map through concurrent updates, snapshots, checkpoints, resets and crashes', () => {
-    const numRuns = process.env.DEEP === '1' ? 2000 : 25
+    const numRuns = casesOf(25, 2000)
     fc.assert(
       fc.property(configs, config => {
         const world = new World(config)
@@ -282,7 +283,7 @@ describe('paged engine', () => {
 
   it('keeps snapshots whole while updates and a compaction move the pages that their copies hold', () => {
     const holds = vi.spyOn(PendingFrees.prototype, 'hold')
-    for (let seed = 1; seed <= (process.env.DEEP === '1' ? 200 : 3); seed++) {
+    for (const seed of seedsOf(3, 200)) {
       // Only where the file answers at once do copies hold extents.
       const world = new World({ seed, later: false, cachePages: 64, keySpace: 300 })
       const { engine, random } = world

@@ -16,6 +16,7 @@ import {
   sectionPoisoned,
   sectionStateWord,
 } from '../../../src/storage/threads/shared-section.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { entriesOf, hex } from './btree-kit.ts'
 import { MemorySource } from './memory-source.ts'
 
@@ -77,7 +78,7 @@ describe('a batch that several threads apply', () => {
       }
       helped += together.status.changes
     })
-    fc.assert(property, { numRuns: process.env.DEEP === '1' ? 2000 : 25 })
+    fc.assert(property, { numRuns: casesOf(25, 2000) })
     expect(helped).toBeGreaterThan(1000)
   })
 

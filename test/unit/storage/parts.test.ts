@@ -14,6 +14,7 @@ import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
 import { openPagedEngine } from '../../../src/storage/open-paged-engine.ts'
 import type { PagedEngine } from '../../../src/storage/paged-engine.ts'
 import { findLeftovers, logStartRow, PartEngine, readParts } from '../../../src/storage/parts.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { entryOf, randomBytes, run as readNow } from './engine-kit.ts'
 import { mustOpenStore, TestPages } from './store-kit.ts'
 
@@ -346,6 +347,6 @@ it('each group has its own state through updates, replacements, removals, checkp
       world.crash()
       world.checkSwept()
     }),
-    { numRuns: process.env.DEEP === '1' ? 1000 : 12 },
+    { numRuns: casesOf(12, 1000) },
   )
 })

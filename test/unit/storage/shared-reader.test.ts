@@ -11,6 +11,7 @@ import { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
 import { poolMemory, type SharedPool, sequenceWord } from '../../../src/storage/buffer-pool/pool-memory.ts'
 import type { View } from '../../../src/storage/engine.ts'
 import { SharedTreeReader } from '../../../src/storage/threads/shared-reader.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { MemorySource } from './memory-source.ts'
 
 interface Bed {
@@ -69,7 +70,7 @@ describe('a reader over shared memory', () => {
           expect(reader.read(view => view.get(from)?.join())).toMatchObject({ value: value?.join() })
         }
       }),
-      { numRuns: process.env.DEEP === '1' ? 300 : 15 },
+      { numRuns: casesOf(15, 300) },
     )
   })
 
@@ -178,7 +179,7 @@ describe('a reader over shared memory', () => {
           }
         }
       }),
-      { numRuns: process.env.DEEP === '1' ? 300 : 15 },
+      { numRuns: casesOf(15, 300) },
     )
   })
 })

@@ -17,6 +17,7 @@ import { SharedTreeReader } from '../../../src/storage/threads/shared-reader.ts'
 import { insideWord, sectionMemory } from '../../../src/storage/threads/shared-section.ts'
 import { SharedTreeWriter } from '../../../src/storage/threads/shared-writer.ts'
 import type { SectionOptions, TreeSection } from '../../../src/storage/threads/tree-section.ts'
+import { casesOf } from '../../support/seeds.ts'
 import { apply, entriesOf, hex } from './btree-kit.ts'
 import { MemorySource } from './memory-source.ts'
 
@@ -117,7 +118,7 @@ describe('writers of a section', () => {
           }
           sound(here, model)
         }),
-        { numRuns: deep ? 400 : 5 },
+        { numRuns: casesOf(5, 400) },
       )
     })
   }
@@ -162,7 +163,7 @@ describe('writers of a section', () => {
         expect(answers.done).toBeGreaterThan(100)
         expect(answers.miss).toBeGreaterThan(100)
       }),
-      { numRuns: deep ? 200 : 4 },
+      { numRuns: casesOf(4, 200) },
     )
   })
 
