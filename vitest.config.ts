@@ -49,6 +49,7 @@ const comparedLinesMax = 4000
 export default defineConfig({
   test: {
     pool: 'forks',
+    environment: process.env.NODE_V8_COVERAGE ? './test/runner/coverage-environment.mjs' : 'node',
     diff: { truncateThreshold: comparedLinesMax },
     // The default leaves one core idle, but most tests wait more than they compute.
     maxWorkers: '100%',

@@ -20,12 +20,14 @@ jobs:
       image: node:20-bookworm
       # Tests kill processes, which an init must reap. Browsers need more shared memory.
       options: --init --shm-size=2g
-    timeout-minutes: 120
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - name: Both tiers of tests
+          # The gate chooses tests by the newest commits.
+          fetch-depth: 50
+      - name: The gate
         # The checkout and the runner's home belong to another user, which git and Firefox refuse.
         run: |
           export HOME=/root

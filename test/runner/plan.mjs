@@ -1,6 +1,7 @@
 /** The parts of `npm test`, and which of them its options select. */
 import { parseArgs } from 'node:util'
 import { areas } from './areas.mjs'
+import { gateJobs } from './gate.mjs'
 import { filesOf, tiers } from './selection.mjs'
 
 /**
@@ -12,6 +13,19 @@ import { filesOf, tiers } from './selection.mjs'
  * @property {string[]} [needs] The builds in dist/ that it uses.
  * @property {string[]} [among] It runs no other files.
  * @property {Record<string, string>} [env]
+ */
+
+/**
+ * @typedef {{ project: string, path: string }} TestFile Its path is below `test/`.
+ *
+ * @typedef {Part & Run} Job One process: a part, with some of its files.
+ *
+ * @typedef {object} Run
+ * @property {string} name
+ * @property {TestFile[]} files
+ * @property {number} [startByMs] The job is left out if no lane is free for it by then.
+ * @property {string} [node] Another Node than this one.
+ * @property {string} [cwd] Another checkout than this one.
  */
 
 /**
@@ -48,6 +62,8 @@ export const help = `npm test -- [options]
 
   --basic       run the basic tier, the default: every layer, in about eight minutes
   --extended    run the rest; with --basic, all tests
+  --gate        run what CI runs, within 30 minutes: the basic tier, the kept plans, the
+                releases, each browser, and then the areas of the newest commits
   --area NAME   run all kinds of tests of one feature; repeatable. Areas:
                 ${wrapped(Object.keys(areas))}
   --only PART   run one part and the builds that it needs; repeatable. Parts:
@@ -55,6 +71,7 @@ export const help = `npm test -- [options]
   --quick       run types, lint, tidy rules, unit and conformance tests and a few simulated
                 seeds, in less than three minutes
   --deep        run longer, with new seeds for property tests (or set DEEP=1)
+  --record      write the durations of this run to test/runner/durations.json
   --list        name the selected files, and run nothing
   --help        show this help
 
@@ -73,24 +90,32 @@ export function planOf(args) {
     options: {
       basic: { type: 'boolean' },
       extended: { type: 'boolean' },
+      gate: { type: 'boolean' },
       area: { type: 'string', multiple: true, default: [] },
       only: { type: 'string', multiple: true, default: [] },
       quick: { type: 'boolean' },
       deep: { type: 'boolean' },
+      record: { type: 'boolean' },
       list: { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
     },
   })
   for (const name of values.only) if (!Object.hasOwn(parts, name)) throw new Error(`unknown part ${name}`)
   for (const name of values.area) if (!Object.hasOwn(areas, name)) throw new Error(`unknown area ${name}`)
+  if (values.deep && (values.gate || values.record)) throw new Error('--gate and --record do not work with --deep')
   const only = [...values.only, ...(values.quick ? quickParts : [])]
   const named = tiers.filter(tier => values[tier])
-  const byDefault = values.deep || only.length > 0 || values.area.length > 0 ? tiers : ['basic']
+  const byDefault = values.deep || values.gate || only.length > 0 || values.area.length > 0 ? tiers : ['basic']
   const wanted = { tiers: named.length > 0 ? named : byDefault, areas: values.area }
-  return { options: values, wanted, parts: partsOf(only.length > 0 ? only : allParts, wanted) }
+  const chosen = partsOf(only.length > 0 ? only : allParts, wanted)
+  const jobs = values.deep ? chosen.map(job => ({ ...job, env: { ...job.env, DEEP: '1' } })) : chosen
+  return { options: values, wanted, jobs: values.gate ? gateJobs(jobs) : jobs }
 }
 
-/** Those of the named parts that have something to run, and their builds. */
+/**
+ * Those of the named parts that have something to run, and their builds.
+ * @returns {Job[]}
+ */
 function partsOf(names, wanted) {
   const all = Object.entries(parts).map(([name, part]) => {
     const projects = part.vitest === undefined ? (part.playwright ?? []) : [part.vitest]
@@ -102,3 +127,11 @@ function partsOf(names, wanted) {
   if (chosen.length === 0) throw new Error('these options select no test')
   return all.filter(part => chosen.some(one => one === part || one.needs.includes(part.name)))
 }
+
+/** @param {readonly Job[]} jobs */
+export const listOf = jobs =>
+  jobs
+    .flatMap(({ name, command, files }) =>
+      command ? [name] : files.map(({ project, path }) => `${project.padEnd(14)} test/${path}  (${name})`),
+    )
+    .join('\n')

@@ -1,13 +1,16 @@
 /**
- * How far a part of `npm test` is. The reporter runs in Vitest or Playwright, and appends a line of
- * JSON to a file for each event. `run.mjs` reads that file while the part runs.
+ * How far a job is. The reporter runs in Vitest or Playwright, and appends a line of
+ * JSON to a file for each event. `jobs.mjs` reads that file while the job runs.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
-import { basename, relative } from 'node:path'
+import { basename, relative, sep } from 'node:path'
 
 const note = event => appendFileSync(process.env.HARMONYDB_TEST_PROGRESS, `${JSON.stringify(event)}\n`)
 
-const fileOf = test => `${relative('.', test.location.file)} [${test.parent.project().name}]`
+/** As in `durations.json`. */
+const nameOf = (project, path) => `${project.name} ${relative('test', path).replaceAll(sep, '/')}`
+
+const fileOf = test => nameOf(test.parent.project(), test.location.file)
 
 export default class ProgressReporter {
   /** Playwright reports no end of a file, so the tests that are left are counted for each. */
@@ -25,7 +28,7 @@ export default class ProgressReporter {
 
   onTestModuleEnd(file) {
     const { collectDuration, duration } = file.diagnostic()
-    note({ type: 'file', name: relative('.', file.moduleId), ms: collectDuration + duration })
+    note({ type: 'file', name: nameOf(file.project, file.moduleId), ms: collectDuration + duration })
   }
 
   // Playwright

@@ -5,7 +5,9 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { areas } from './areas.mjs'
-import { split } from './tiers.mjs'
+import { gated, split } from './tiers.mjs'
+
+export const root = join(import.meta.dirname, '../..')
 
 /**
  * The paths below `test/` that each project runs. The group is the file's name in `tiers.mjs`.
@@ -37,7 +39,7 @@ export const tiers = ['basic', 'extended']
  * @returns {string[]}
  */
 const filesBelow = folder =>
-  readdirSync(join(import.meta.dirname, '..', folder), { withFileTypes: true })
+  readdirSync(join(root, 'test', folder), { withFileTypes: true })
     .filter(({ name }) => name !== 'node_modules')
     .flatMap(entry => (entry.isDirectory() ? filesBelow(`${folder}${entry.name}/`) : `${folder}${entry.name}`))
 
@@ -56,11 +58,17 @@ export const isNamedBy = (pattern, project, path) =>
 /** Whether a word of the path begins with this term of `areas.mjs`. */
 export const hasTerm = (term, path) => new RegExp(`\\b${term}`).test(path)
 
+const isListed = (list, project, path) => wordsOf(list).some(pattern => isNamedBy(pattern, project, path))
+
 function tierOf(project, path) {
   const { basic, extended = '' } = split[project] ?? {}
-  const isIn = list => wordsOf(list).some(pattern => isNamedBy(pattern, project, path))
-  return (basic === undefined ? !isIn(extended) : isIn(basic)) ? 'basic' : 'extended'
+  const isBasic = basic === undefined ? !isListed(extended, project, path) : isListed(basic, project, path)
+  return isBasic ? 'basic' : 'extended'
 }
+
+/** Whether the gate always runs this file. */
+export const isGated = ({ project, path }) =>
+  tierOf(project, path) === 'basic' || isListed(gated[project] ?? '', project, path)
 
 /**
  * The files of a project that are in one of the wanted tiers and in one of the wanted areas.

@@ -13,14 +13,14 @@ export const split = {
       *mutations across-spaces additions adoption backup backup-* busy-tabs cell cell-* cluster-second
       collections comebacks commit-kills copied-device copies crash-points damaged-* discarded-data
       draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-live guest-screen
-      guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2 levels lifetime
-      lifetime-restores lives locks lost-* meeting member-forks member-traffic members merge merge-screen
-      merge-waits missing-quorum move moving-adopters offline-apps old-* own-tests pipelined-writes pitfalls
-      plans prepared prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes
-      room-forms rooms rules screen servers shared-tabs shared-tabs-writes slow-* snapshot* spaces successors
-      survivors suspended tab-* tabs three-way-merge timers totals trace traffic transactions unreachable
-      upgrades verify-backup watch-all watches witness witness-cases witness-forgeries witness-limits
-      witness-moves witness-released witness-round-trips`,
+      guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2 levels lifetime*
+      lives locks lost-* meeting member-forks member-traffic members merge merge-screen merge-waits
+      missing-quorum move moving-adopters offline-apps old-* own-tests pipelined-writes pitfalls plans prepared
+      prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
+      rules screen servers share shared-tabs shared-tabs-writes slow-* snapshot* spaces successors survivors
+      suspended tab-* tabs three-way-merge timers totals trace traffic transactions unreachable upgrades
+      verify-backup watch-all watches witness witness-cases witness-forgeries witness-limits witness-moves
+      witness-released witness-round-trips`,
   },
   node: {
     extended: `
@@ -29,11 +29,9 @@ export const split = {
       full-disk full-room-drafts guest-attack guest-limits guest-memory held-states history-option host-backup*
       host-rebuild host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload
       import-documents import-order level log-* member-histories member-limits member-traffic members
-      new-collections open-cost operating operators pool-writers readers released-app released-board
-      released-mixed released-peers released-queries released-shop released-sync released-upgrade
-      released-witness released-words routers/* rtc rtc-adoption rtc-conformance rtc-own-stack rule-limits
-      rules-file runtimes serve-app-errors share signaling-attack storage-gone tcp threads vite witness-heap
-      witness-server writers`,
+      new-collections open-cost operating operators pool-writers readers released-* routers/* rtc rtc-adoption
+      rtc-conformance rtc-own-stack rule-limits rules-file runtimes serve-app-errors share signaling-attack
+      storage-gone tcp threads vite witness-heap witness-server writers`,
   },
   unit: {
     extended: `
@@ -51,4 +49,19 @@ export const split = {
   firefox: { basic: '' },
   webkit: { basic: '' },
   'apps-firefox': { basic: '' },
+}
+
+/**
+ * The extended files that the gate always runs, named in the same way: the kept plans, what the
+ * releases have stored, a short trial of each browser, and the only tests of some layers.
+ * @type {Record<string, string>}
+ */
+export const gated = {
+  simulation: 'backup-damage lifetime-restores *released share',
+  node: `
+    released-app released-board released-fields released-imports released-moves released-operators
+    released-peers released-shop released-uploads released-witness`,
+  browser: 'released*',
+  firefox: 'manual storage tabs',
+  webkit: 'manual storage tabs',
 }

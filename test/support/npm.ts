@@ -1,7 +1,7 @@
 /** Runs npm for a test. It is the only program of the tests that may need another host. */
 import { execFileSync } from 'node:child_process'
 
-/** `run.mjs` keeps the certificates from all other processes. */
+/** `jobs.mjs` keeps the certificates from all other processes. */
 export function npmEnvironment(): NodeJS.ProcessEnv {
   const { HARMONYDB_TEST_CA_CERTS: certificates } = process.env
   return certificates === undefined ? process.env : { ...process.env, NODE_EXTRA_CA_CERTS: certificates }

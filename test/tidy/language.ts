@@ -158,9 +158,9 @@ function isPublicTypes(node: ts.ExportDeclaration, path: string): boolean {
   return posix.join(posix.dirname(path), moduleSpecifier.text) === publicTypes
 }
 
-/** Also the rules for guests, which `harmonydb serve --rules` loads, and the tests' reporter. */
+/** Also the rules for guests, which `harmonydb serve --rules` loads, and what Vitest loads. */
 const mayExportDefault =
-  /(^|\/)(vite|vitest|tsup|playwright)\.config\.ts$|(^|\/)test\/browser\/.*\.config\.ts$|^site\/\.vitepress\/|^test\/runner\/progress\.mjs$|^demo\/office\/rules\.mjs$|^examples\/\w+\/server\/rules\.ts$/
+  /(^|\/)(vite|vitest|tsup|playwright)\.config\.ts$|(^|\/)test\/browser\/.*\.config\.ts$|^site\/\.vitepress\/|^test\/runner\/(progress|coverage-environment)\.mjs$|^demo\/office\/rules\.mjs$|^examples\/\w+\/server\/rules\.ts$/
 
 /**
  * The only `any` is in `db.call` of a page that lacks the type of the rules. With `unknown`, such a

@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest'
 import { areas } from '../runner/areas.mjs'
 import { planOf } from '../runner/plan.mjs'
 import { filesOf, hasTerm, isNamedBy, projects, testFiles, tiers, wordsOf } from '../runner/selection.mjs'
-import { split } from '../runner/tiers.mjs'
+import { gated, split } from '../runner/tiers.mjs'
 
-const partsOf = (...args: string[]): string[] => planOf(args).parts.map(({ name }) => name)
+const partsOf = (...args: string[]): string[] => planOf(args).jobs.map(({ name }) => name)
 
 /** Each file that these options run, with its project. */
 const runBy = (...args: string[]): string[] =>
   planOf(args)
-    .parts.flatMap(({ files }) => files.map(({ project, path }) => `${project} ${path}`))
+    .jobs.flatMap(({ files }) => files.map(({ project, path }) => `${project} ${path}`))
     .sort()
 
 const everything = projects.flatMap(project => filesOf(project).map(path => `${project} ${path}`)).sort()
@@ -40,7 +40,7 @@ describe('the tiers', () => {
       expect(projects).toContain(project)
       expect(tiers, `${project} lists one tier`).toContain(Object.keys(lists).join())
       const files = filesOf(project)
-      const patterns = Object.values(lists).flatMap(wordsOf)
+      const patterns = [...Object.values(lists), gated[project] ?? ''].flatMap(wordsOf)
       const stale = patterns.filter(pattern => !files.some(path => isNamedBy(pattern, project, path)))
       expect(stale, `${project} in test/runner/tiers.mjs`).toEqual([])
     }
@@ -74,6 +74,7 @@ it('--only, --quick and --deep take both tiers', () => {
 it.each([
   [['--area', 'nothing'], 'unknown area nothing'],
   [['--only', 'nothing'], 'unknown part nothing'],
+  [['--gate', '--deep'], 'do not work with --deep'],
   [['--nothing'], '--nothing'],
   [['--only', 'lint', '--extended'], 'select no test'],
 ])('%j is refused', (args, message) => {
