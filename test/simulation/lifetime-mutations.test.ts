@@ -1,10 +1,10 @@
-/** Breaks each promise in the product. A plan of `lifetime.test.ts` has to notice. */
+/** Breaks each promise in the product. A kept plan or a default seed has to notice. */
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, expect, it } from 'vitest'
 import type { EventKind, Setup, Trait } from '../../tools/runs/lifetime/plan.ts'
 import type * as Run from '../../tools/runs/lifetime/run.ts'
 import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
-import { lifetimePlans } from './lifetime-seeds.ts'
+import { drawnPlans, keptPlans } from './lifetime-seeds.ts'
 
 interface Breach extends Mutation {
   readonly promise: string
@@ -139,7 +139,7 @@ afterAll(removeBundles)
 it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   const { runLifetime } = (await import(await bundle('tools/runs/lifetime/run.ts', breach))) as typeof Run
   const broken: string[] = []
-  for (const { plan } of lifetimePlans) {
+  for (const { plan } of [...keptPlans, ...drawnPlans]) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
     await setImmediate()

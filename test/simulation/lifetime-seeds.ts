@@ -13,12 +13,12 @@ export function keptPlan(file: string): LifetimePlan {
 }
 
 /** `flags` repeat the plan with `harmonydb simulate`. */
-export const lifetimePlans: readonly { readonly name: string; readonly plan: LifetimePlan; readonly flags: string }[] =
-  [
-    ...(process.env.SEED === undefined ? readdirSync(folder).sort() : []).map(name => ({
-      name,
-      plan: keptPlan(name),
-      flags: `--schedule ${join(folder, name)}`,
-    })),
-    ...seedsOf(50, 3000).map(seed => ({ name: `seed ${seed}`, plan: drawLifetimePlan(seed), flags: `--seed ${seed}` })),
-  ]
+export const keptPlans = readdirSync(folder)
+  .sort()
+  .map(name => ({ name, plan: keptPlan(name), flags: `--schedule ${join(folder, name)}` }))
+
+export const drawnPlans = seedsOf(50, 3000).map(seed => ({
+  name: `seed ${seed}`,
+  plan: drawLifetimePlan(seed),
+  flags: `--seed ${seed}`,
+}))

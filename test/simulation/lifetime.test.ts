@@ -1,25 +1,19 @@
 /** The seven promises of `docs/concepts/promises.md`, under all events. */
+import { appendFileSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { drawLifetimePlan, isLifetimePlan } from '../../tools/runs/lifetime/plan.ts'
 import { runLifetime } from '../../tools/runs/lifetime/run.ts'
-import { keptPlan, lifetimePlans } from './lifetime-seeds.ts'
+import { drawnPlans } from './lifetime-seeds.ts'
 
-it.each(lifetimePlans)('an app keeps its promises in $name, $plan.setup', async ({ plan, flags }) => {
+it.each(drawnPlans)('an app keeps its promises in $name, $plan.setup', async ({ plan, flags }) => {
   // A run never returns to the event loop, which has to report the last one.
   await setImmediate()
-  const { violations, judged } = await runLifetime(plan)
+  const { violations, judged, counts } = await runLifetime(plan)
+  const file = process.env.HARMONYDB_TEST_COUNTS
+  if (file) appendFileSync(file, `${JSON.stringify(counts)}\n`)
   expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
   expect(judged.screens).toBeGreaterThan(0)
-})
-
-it('drafts in a gap below the watermark commit, also if their page has reloaded', async () => {
-  const plan = keptPlan('below-the-watermark.json')
-  const restore = plan.schedule.find(({ kind }) => kind === 'device-restored')!
-  const reload = { ...restore, kind: 'reload', atMs: restore.atMs + restore.forMs + 400, forMs: 0 } as const
-  const { violations, story } = await runLifetime({ ...plan, schedule: [...plan.schedule, reload] })
-  expect(story.join()).not.toContain('refused with COMMIT_UNKNOWN')
-  expect(violations).toEqual([])
 })
 
 it.each(['host', 'cell', 'link', 'witness'] as const)('a photo gets through in short spells: %s', async setup => {

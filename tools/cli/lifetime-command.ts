@@ -89,6 +89,7 @@ async function many(
   const jobArguments = ['--workload', 'lifetime', ...(events ? ['--events', events] : []), ...shapeArguments(options)]
   if (setup !== undefined) jobArguments.push('--setup', setup)
   const judged: Counts = {}
+  const excused: Counts = {}
   const { seeds, virtualMs, faults, again, tookS } = await runSeeds<LifetimeRun>(
     options,
     {
@@ -97,7 +98,10 @@ async function many(
       unit: 'seeds',
       titleOf: ({ seed, setup }) => `seed ${seed}, ${setup}`,
       replay: ({ seed }) => `harmonydb simulate ${jobArguments.join(' ')} --seed ${seed} --shrink`,
-      onReport: run => addCounts(judged, { ...run.judged, days: run.days, [`runs, ${run.setup}`]: 1 }),
+      onReport(run) {
+        addCounts(excused, run.counts)
+        addCounts(judged, { ...run.judged, days: run.days, [`runs, ${run.setup}`]: 1 })
+      },
     },
     output,
     script,
@@ -108,6 +112,7 @@ async function many(
       `${seeds} seeds from ${from}: ${verdict}; ${seconds(virtualMs)} simulated in ${tookS.toFixed(1)} s`,
     )
     await printCounts('Judged', judged, output)
+    await printCounts('Excuses', excused, output)
     await printCounts('Events', faults, output)
     for (const command of again) await output.line(`again: ${command}`)
   }

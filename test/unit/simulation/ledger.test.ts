@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { Allowance } from '../../../tools/runs/lifetime/oracle/allowance.ts'
 import { History, type LedgerCall } from '../../../tools/runs/lifetime/oracle/history.ts'
 import { faultOfLedger } from '../../../tools/runs/lifetime/oracle/ledger.ts'
 
@@ -10,7 +11,10 @@ const append = (madeMs: number, atMs: number, list: number[]): LedgerCall => ({
 })
 const read = (...given: Parameters<typeof append>): LedgerCall => ({ ...append(...given), type: 'read', device: 'bob' })
 const unanswered = { type: 'append', device: 'ada', madeMs: 0 } as const
-const faultOf = (facts: Partial<History>) => faultOfLedger(Object.assign(new History(), facts))
+function faultOf(facts: Partial<History>) {
+  const history = Object.assign(new History(), { events: new Set(['witness-put-back']) }, facts)
+  return faultOfLedger(history, new Allowance(history))
+}
 const stale = [append(1, 2, [0]), read(5, 6, [])]
 
 it.each([

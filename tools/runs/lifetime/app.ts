@@ -78,8 +78,6 @@ export interface Typed {
   readonly text: string
   readonly writes: Values
   readonly aim?: Aim
-  /** The code with which other users' data may refuse it. */
-  readonly excuse?: string
   run(db: AppDatabase): Draft | Promise<unknown>
 }
 
@@ -146,7 +144,7 @@ function call(random: SeededRandom, edit: number): Typed {
   const [order, seat] = [`o${edit}.order`, `s${random.below(4)}.seat`]
   return random.chance(0.6)
     ? { text: 'order', writes: { [order]: 1 }, run: db => db.mutate.order({ order }) }
-    : { text: 'book', writes: { [seat]: edit }, excuse: 'REFUSED', run: db => db.mutate.book({ seat, edit }) }
+    : { text: 'book', writes: { [seat]: edit }, run: db => db.mutate.book({ seat, edit }) }
 }
 
 function update({ release, random, photoBytes }: Typist, edit: number, id: string): Typed {
@@ -158,7 +156,6 @@ function update({ release, random, photoBytes }: Typist, edit: number, id: strin
   return {
     text: `${way} update of ${Object.keys(change).join(', ')} in ${id}`,
     writes: valuesOf(columns, id, change),
-    ...(!isShared(id) && { excuse: 'ABSENT' }),
     run: db => db[way].notes.update(id, change),
   }
 }
@@ -201,7 +198,7 @@ function drawItemEdit({ random, items, traits }: Typist, edit: number): Typed {
     const { id, name } = random.pick(recent.slice(0, random.pick([1, 3, 20])))
     const type = random.chance(0.7) ? 'update' : 'delete'
     const run: Typed['run'] = db => (type === 'update' ? db.draft.items.update(id, form) : db.draft.items.delete(id))
-    return { text: `${type} item ${name} as ${id}`, writes: {}, aim: { type, id, name }, excuse: 'ABSENT', run }
+    return { text: `${type} item ${name} as ${id}`, writes: {}, aim: { type, id, name }, run }
   }
   const isChosen = traits.includes('chosen ids') && (!traits.includes('generated ids') || random.chance(0.4))
   if (!isChosen && random.chance(0.75))
@@ -212,7 +209,6 @@ function drawItemEdit({ random, items, traits }: Typist, edit: number): Typed {
     text: `insert item ${edit} as ${item.id ?? 'a new id'}`,
     writes: {},
     aim: { type: 'insert', ...item },
-    ...(isChosen && { excuse: 'EXISTS' }),
     run: db => db.draft.items.insert({ ...item, list: 'open', ...form }),
   }
 }
@@ -229,7 +225,7 @@ function registersOf(columns: readonly Column[], notes: readonly Fields[], label
 
 const newest = { consistency: 'linearizable' } as const
 
-/** Reads what is committed. `unshipped`: the orders whose job has not run exactly once. */
+/** Reads what is committed. `jobRuns`: as in `End`. */
 export async function readRoom(db: AppDatabase, release: Release) {
   const { notes, labels } = db.collections
   const rowsOf = (prefix: string): Promise<Rows> => db.scan({ prefix: [prefix] }, newest).toArray()
@@ -237,11 +233,8 @@ export async function readRoom(db: AppDatabase, release: Release) {
   const values = registersOf(columnsOf(release), await notes.find({}, newest), found, await rowsOf('register'))
   if ('posts' in db.collections) Object.assign(values, valuesOfPost(await db.collections.posts.find({}, newest)))
   const shipped = registersOf([], [], [], await rowsOf('shipped'))
-  return {
-    values,
-    shipped,
-    unshipped: Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1),
-  }
+  const unshipped = Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1)
+  return { values, jobRuns: Object.fromEntries(unshipped.map(order => [order, shipped[order] ?? 0])) }
 }
 
 /** `stocked`: the names of the items that committed mutators have inserted. */

@@ -6,9 +6,12 @@ import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isHarmonyError, messageOf } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
 import type { Installation } from './items.ts'
-import { type Edit, History, type Loss } from './oracle/history.ts'
+import type { Excuse } from './oracle/excuses.ts'
+import { type Edit, type Failure, History, type Loss } from './oracle/history.ts'
 import type { LifetimePlan, Trait } from './plan.ts'
 import type { Release } from './releases.ts'
+
+class NoAnswer extends Error {}
 
 export class Context {
   readonly plan: LifetimePlan
@@ -36,10 +39,9 @@ export class Context {
   skippedMs = 0
   /** Until then, a host whose clock is ahead takes short-lived tokens for expired. */
   hostAheadUntilMs = Number.NEGATIVE_INFINITY
-  /** During an import, a host gives its guests no documents. */
-  wasImported = false
   largePhotosSinceMs = Number.POSITIVE_INFINITY
-  private readonly excuses = new Set<(edit: Edit) => string | undefined>()
+  /** The excuses that new edits get. */
+  readonly grants = new Set<{ readonly excuse: Excuse; readonly covers: (edit: Edit) => boolean }>()
   private readonly originMs: number
   private readonly defaults: SeededRandom
 
@@ -86,6 +88,15 @@ export class Context {
     this.crashes.push(`Crash: ${error instanceof Error ? error.stack : error}`)
   }
 
+  /** Returns a handler for the error of a call. The oracle asks for its excuse. */
+  failure(of: Failure['of'], subject: string, edit?: Edit): (error: unknown) => undefined {
+    return error => {
+      const text = `${subject} fails with ${said(error)}`
+      this.tell(`  ${text}`)
+      this.history.failures.push({ of, code: codeOf(error), text, edit })
+    }
+  }
+
   sleep(ms: number): Promise<void> {
     return new Promise(resolve => this.cluster.world.after(ms, 'life goes on', resolve))
   }
@@ -98,34 +109,19 @@ export class Context {
 
   /** A call to a process that dies is never answered. */
   within<T>(limitMs: number, work: Promise<T>): Promise<T> {
-    return Promise.race([work, this.sleep(limitMs).then(() => Promise.reject(`no answer in ${limitMs} ms`))])
-  }
-
-  /** Until the result is called, undecided edits may be refused with the code that this returns. */
-  excuse(codeFor: (edit: Edit) => string | undefined): () => void {
-    this.excuses.add(codeFor)
-    for (const edit of this.history.edits) if (edit.outcome === undefined) this.applyExcuses(edit)
-    return () => void this.excuses.delete(codeFor)
-  }
-
-  applyExcuses(edit: Edit): void {
-    for (const codeFor of this.excuses) {
-      const code = codeFor(edit)
-      if (code !== undefined) edit.excuses.add(code)
-    }
-  }
-
-  /** @param device Only its outbox is lost. Default: the room's commits are. */
-  lose(fromMs: number, device?: string): Loss {
-    const loss = { fromMs, atMs: this.nowMs, untilMs: this.nowMs, ...(device !== undefined && { device }) }
-    this.history.losses.push(loss)
-    return loss
+    return Promise.race([
+      work,
+      this.sleep(limitMs).then(() => Promise.reject(new NoAnswer(`no answer in ${limitMs} ms`))),
+    ])
   }
 
   notify(device: string): void {
     this.history.notices.push({ device, atMs: this.nowMs })
   }
 }
+
+export const codeOf = (error: unknown): string =>
+  isHarmonyError(error) ? error.code : error instanceof NoAnswer ? 'TIMEOUT' : 'no code'
 
 export const said = (error: unknown): string =>
   isHarmonyError(error) ? `${error.code} (${error.message})` : messageOf(error)

@@ -12,7 +12,7 @@ import { type Context, said } from './context.ts'
 import { Line, type Listener } from './line.ts'
 import { Login } from './login.ts'
 import { type OnConflict, type Opening, openMember, openPeer, openStore } from './open.ts'
-import type { Edit } from './oracle/history.ts'
+import type { Delay, Edit } from './oracle/history.ts'
 import { Page } from './page.ts'
 import { Profile } from './profile.ts'
 import { addedBy, type Change, type Release } from './releases.ts'
@@ -40,8 +40,8 @@ export class Device {
   release: Release
   /** `busy`: an event closes, freezes or restarts it, and other such events leave it alone. */
   state: 'free' | 'busy' | 'frozen' = 'free'
-  /** Infinite during a disturbance. */
-  undisturbedMs = 0
+  /** The latest disturbance of its pages. */
+  delay: Delay | undefined
   /** A page has heard that the room has another history, and the app has yet to decide. */
   hasConflict = false
   private readonly context: Context
@@ -181,7 +181,7 @@ export class Device {
     for (const page of this.pages) {
       const { db } = page
       page.state = { type: 'ended' }
-      if (db !== undefined) await this.context.within(20_000, db.close()).catch(() => {})
+      if (db !== undefined) await this.context.within(20_000, db.close()).catch(this.context.failure('call', 'close'))
     }
     this.kill()
   }
@@ -194,18 +194,11 @@ export class Device {
       if (tab === undefined) process.freeze()
       else this.browser![isWarned ? 'freeze' : 'hang'](tab)
     }
-    await this.disturb(() => this.context.sleep(ms))
+    await this.context.sleep(ms)
     for (const { tab, process } of frozen) {
       if (tab === undefined) process.thaw()
       else this.browser!.thaw(tab)
     }
-  }
-
-  /** Meanwhile its pages need not keep up. */
-  async disturb(work: () => Promise<void>): Promise<void> {
-    this.undisturbedMs = Number.POSITIVE_INFINITY
-    await work()
-    this.undisturbedMs = this.context.nowMs
   }
 
   setClock(aheadMs: number): void {
@@ -229,7 +222,7 @@ export class Device {
     const edits = this.context.history.edits.filter(({ queue }) => queue === viewer.queue)
     if (edits.some(({ outcome }) => outcome?.type === 'committed')) return
     for (const edit of edits)
-      if (edit.outcome === undefined && this.backdated.includes(edit)) edit.excuses.add('COMMIT_UNKNOWN')
+      if (edit.outcome === undefined && this.backdated.includes(edit)) edit.excuses.add('backdated draft')
   }
 
   /** While no page runs. */

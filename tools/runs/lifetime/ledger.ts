@@ -3,7 +3,7 @@
  * may lag, so only these calls show whether a room keeps the order of real time.
  */
 import { isHarmonyError } from '../../../src/base/errors.ts'
-import { type Context, said } from './context.ts'
+import type { Context } from './context.ts'
 import type { Device } from './device.ts'
 import type { LedgerCall } from './oracle/history.ts'
 
@@ -38,7 +38,7 @@ export async function callLedger(
     error => {
       if (!isHarmonyError(error)) return context.crash(error)
       call.isRefused = !error.maybeCommitted
-      context.tell(`  ${type} ${number} of ${name} fails with ${said(error)}`)
+      context.failure('call', `${type} ${number} of ${name}`)(error)
     },
   )
   await Promise.race([recorded, context.sleep(15_000)])

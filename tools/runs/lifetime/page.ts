@@ -3,9 +3,10 @@
 import type { Draft } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { type AppDatabase, sharedNotes, type Typed, View } from './app.ts'
-import { type Context, said } from './context.ts'
+import { type Context, codeOf, said } from './context.ts'
 import { userOf } from './login.ts'
-import type { Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
+import type { Excuse } from './oracle/excuses.ts'
+import type { Delay, Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
 import { type Release, versionOf } from './releases.ts'
 
 /** What a page needs to know of its device. */
@@ -20,8 +21,7 @@ export interface Surroundings {
   readonly isMergingIntoHost: boolean
   /** `open` waits for a token while the host answers, because it may name another user. */
   awaitsToken(page: Page): boolean
-  /** As `Screen.undisturbedMs`. */
-  readonly undisturbedMs: number
+  readonly delay: Delay | undefined
   onDraft(edit: Edit): void
 }
 
@@ -40,7 +40,7 @@ export class Page {
   private readonly context: Context
   private readonly device: Surroundings
   /** Until when its opening has rightly waited for a merge or a token. */
-  private waitedMs = 0
+  private readonly waits = new Map<Excuse, number>()
   /** Defined if it has opened the copy of another user: the edits that were made there. */
   private strayEdits: Edit[] | undefined
   private hasToken = false
@@ -81,7 +81,7 @@ export class Page {
   readonly fail = (error: unknown): void => {
     if (this.state.type === 'ended') return
     if (!isHarmonyError(error)) this.context.crash(error)
-    this.context.tell(`  ${this.viewer.name} fails with ${said(error)}`)
+    this.context.failure('page', this.viewer.name)(error)
     this.state = { type: 'failed', error }
   }
 
@@ -101,13 +101,13 @@ export class Page {
     const { context } = this
     const { name, device, user, queue, release } = this.viewer
     const number = context.history.edits.length + 1
-    const { text, writes, aim, excuse, run } = draw(number, this.state.view)
+    const { text, writes, aim, run } = draw(number, this.state.view)
     let made: Draft | Promise<unknown>
     try {
       made = run(this.state.db)
     } catch (error) {
       if (!isHarmonyError(error)) throw error
-      return context.tell(`${name} cannot ${text}: ${said(error)}`)
+      return context.failure('page', `${text} on ${name}`)(error)
     }
     context.tell(`${name} makes edit ${number}: ${text}`)
     const edit: Edit = {
@@ -116,13 +116,13 @@ export class Page {
       isApart: this.isApart,
       madeMs: context.nowMs,
       exposedMs: this.device.isCutOff ? Number.POSITIVE_INFINITY : context.nowMs,
-      excuses: new Set(excuse === undefined ? [] : [excuse]),
+      excuses: new Set(),
     }
     context.history.edits.push(edit)
-    context.applyExcuses(edit)
+    for (const { excuse, covers } of context.grants) if (covers(edit)) edit.excuses.add(excuse)
     if (this.strayEdits !== undefined) {
       this.strayEdits.push(edit)
-      edit.excuses.add('*')
+      edit.excuses.add('copy of the last user')
       if (!this.hasToken) context.history.anonymous.add(edit)
     }
     const isDraft = 'kept' in made
@@ -136,7 +136,8 @@ export class Page {
         if (!this.isOfAnotherUser) edit.keptMs = context.nowMs
         if (!isDraft) this.decide(edit, { type: 'committed', atMs: context.nowMs })
       },
-      () => {
+      error => {
+        context.failure('page', `edit ${number}`, edit)(error)
         edit.outcome = { type: 'unknown', atMs: context.nowMs }
       },
     )
@@ -155,18 +156,20 @@ export class Page {
         edit.outcome = { type: 'withdrawn', atMs: context.nowMs }
       },
       error => {
+        context.failure('call', `the withdrawal of edit ${edit.number}`)(error)
         if (isHarmonyError(error, 'CONFLICT') && edit.outcome === asked) delete edit.outcome
       },
     )
   }
 
-  /** Undefined if the page has ended, is another user's, or rightly shows an error. */
+  /** Undefined if the page has ended. */
   get screen(): Screen | undefined {
     const { state, viewer, context } = this
-    if (state.type === 'ended' || this.isOfAnotherUser || this.hasRefusedToken) return undefined
+    if (state.type === 'ended') return undefined
     this.noteWait()
     const missing = state.type === 'open' ? state.view.missing : undefined
-    if (isHarmonyError(missing?.error) && this.mayShow(missing.error)) return undefined
+    const error = state.type === 'failed' ? state.error : missing?.error
+    const code = error === undefined ? undefined : codeOf(error)
     let shown: Screen['shown'] = 'does not open'
     if (state.type === 'failed') shown = `fails with ${said(state.error)}`
     else if (missing !== undefined) shown = `its result "${missing.name}" gives ${said(missing.error ?? 'nothing')}`
@@ -177,61 +180,58 @@ export class Page {
       shown,
       items: state.type === 'open' ? state.view.items : [],
       atMs: context.nowMs,
-      undisturbedMs: Math.max(viewer.openedMs, this.waitedMs, this.device.undisturbedMs),
+      code,
+      excuse: this.isOfAnotherUser ? 'copy of the last user' : (this.excuseOfError(code) ?? this.excuseOfLack(shown)),
+      delays: [...this.waits].map(([excuse, untilMs]): Delay => ({ excuse, untilMs })).concat(this.device.delay ?? []),
       doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
       isMerging: this.db?.cluster.status().merge === 'adding',
     }
   }
 
   look(): void {
-    const { screen, state, context, viewer } = this
-    if (screen === undefined) return
-    // After `discard-local`, a new page has no data until those of the room have come.
+    const { screen } = this
+    if (screen !== undefined) this.context.history.screens.push(screen)
+  }
+
+  /** Why the page may still lack the data of its room. */
+  private excuseOfLack(shown: Screen['shown']): Excuse | undefined {
+    const { state, context, viewer } = this
+    const hasShown = (matches: (screen: Screen) => boolean): boolean =>
+      context.history.screens.some(one => one.excuse === undefined && matches(one))
     const isEmptied =
       context.discarding.has(viewer.device) &&
       !(state.type === 'open' && sharedNotes.every(id => state.view.ids.includes(id)))
-    const isOwn = (one: Screen) => one.viewer === viewer && typeof one.shown !== 'string'
-    if ((isEmptied && !context.history.screens.some(isOwn)) || this.isAtFirstDownload(screen)) return
-    context.history.screens.push(screen)
-  }
-
-  /** A new peer that has found its leader reads nothing until it has caught up. */
-  private isAtFirstDownload(screen: Screen): boolean {
+    if (isEmptied && !hasShown(one => one.viewer === viewer && typeof one.shown !== 'string')) return 'discarded data'
     const { health, guest } = this.db?.cluster.status() ?? {}
-    const hasData = ({ viewer, shown }: Screen): boolean =>
-      viewer.store === this.viewer.store && typeof shown !== 'string' && `${sharedNotes[0]}.amount` in shown
-    return health === 'ok' && guest === undefined && !hasData(screen) && !this.context.history.screens.some(hasData)
-  }
-
-  private get mayTokenExpire(): boolean {
-    return this.context.plan.schedule.some(({ kind }) => kind === 'token-expires')
-  }
-
-  /** The opening fails then even with a copy, so that the app can ask for a sign-in. */
-  private get hasRefusedToken(): boolean {
-    const { state, viewer, context } = this
-    if (state.type !== 'failed' || !isHarmonyError(state.error, 'UNAUTHORIZED')) return false
-    return this.mayTokenExpire && viewer.openedMs <= context.hostAheadUntilMs
+    if (health !== 'ok' || guest !== undefined || hasNotes(shown)) return undefined
+    return hasShown(one => one.viewer.store === viewer.store && hasNotes(one.shown)) ? undefined : 'first download'
   }
 
   /** `run.ts` checks that the page recovers. */
-  private mayShow({ code }: HarmonyError): boolean {
-    const { viewer, context } = this
-    if (code === 'VERSION_MISMATCH') return versionOf(viewer.release) < versionOf(context.newest)
+  private excuseOfError(code: string | undefined): Excuse | undefined {
+    const { state, viewer, context } = this
+    const { events } = context.history
+    const hasExpired = code === 'UNAUTHORIZED' && events.has('token-expires')
+    if (state.type === 'failed')
+      return hasExpired && viewer.openedMs <= context.hostAheadUntilMs ? 'refused token' : undefined
+    if (code === 'VERSION_MISMATCH' && versionOf(viewer.release) < versionOf(context.newest)) return 'outdated page'
+    if (!viewer.isGuest) return undefined
+    if (hasExpired) return 'guest without data'
+    if (code === 'TIMEOUT' && events.has('room-imported')) return 'guest without data'
+    if (code !== 'FORBIDDEN') return undefined
+    if (context.removed.has(viewer.user!)) return 'removed user'
     // After a rollback, the rules may lack a collection that the page still has.
     const isWithdrawn = viewer.release.includes('adds a collection') && !context.published.includes('adds a collection')
-    if (code === 'FORBIDDEN') return viewer.isGuest && (isWithdrawn || context.removed.has(viewer.user!))
-    if (code === 'UNAUTHORIZED') return viewer.isGuest && this.mayTokenExpire
-    return code === 'TIMEOUT' && viewer.isGuest && context.wasImported
+    return isWithdrawn ? 'older schema' : undefined
   }
 
   private noteWait(): void {
     if (this.state.type !== 'opening') return
-    const { device, context, viewer } = this
+    const { device, context, viewer, waits } = this
+    const isEarly = context.nowMs - viewer.openedMs <= tokenMsMax
+    if (isEarly && device.awaitsToken(this)) waits.set('wait for a token', context.nowMs)
     // A merge holds up the opening until the silence of its host is noticed.
-    const mayWait = device.awaitsToken(this) || device.isMergingIntoHost
-    if (device.isMergingSlowly || (mayWait && context.nowMs - viewer.openedMs <= tokenMsMax))
-      this.waitedMs = context.nowMs
+    if (device.isMergingSlowly || (isEarly && device.isMergingIntoHost)) waits.set('wait for a merge', context.nowMs)
   }
 
   private show(db: AppDatabase): void {
@@ -287,6 +287,8 @@ export class Page {
     this.context.tell(`  edit ${edit.number} is ${outcome.type}${why}`)
   }
 }
+
+const hasNotes = (shown: Screen['shown']): boolean => typeof shown !== 'string' && `${sharedNotes[0]}.amount` in shown
 
 const textOf = (args: unknown): string =>
   JSON.stringify(args, (_, value) => (value instanceof Uint8Array ? value.length : value))

@@ -24,7 +24,7 @@ import { witnessEvents } from './events/witness.ts'
 import { badItem, hasItems } from './items.ts'
 import { callLedger, insistOnCommit } from './ledger.ts'
 import { via } from './open.ts'
-import { disagreements, isAtRisk, judge } from './oracle/judge.ts'
+import { isSettled, judge } from './oracle/verdict.ts'
 import type { Page } from './page.ts'
 import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { postId } from './post.ts'
@@ -42,6 +42,8 @@ export interface LifetimeRun {
   readonly faults: Readonly<Record<string, number>>
   /** What the oracle has judged. */
   readonly judged: Readonly<Record<'edits' | 'refusals' | 'screens' | 'restores' | 'calls', number>>
+  /** As `Verdict.counts`. */
+  readonly counts: Readonly<Record<string, number>>
   /** Without the days that the calendar has skipped. */
   readonly virtualMs: number
   readonly days: number
@@ -101,13 +103,21 @@ class Life {
     const { edits, screens, restores } = history
     const refusals = edits.filter(({ outcome }) => outcome?.type === 'refused').length
     const calls = history.ledger.filter(({ answer }) => answer !== undefined).length
+    const { violations, counts } = judge(history)
     const run = {
       seed: plan.seed,
       setup: plan.setup,
-      violations: [...context.crashes, ...judge(history)],
+      violations: [...context.crashes, ...violations],
       story: [...context.story],
       faults,
-      judged: { edits: edits.length, refusals, screens: screens.length, restores: restores.length, calls },
+      judged: {
+        edits: edits.length,
+        refusals,
+        screens: screens.filter(one => !one.excuse).length,
+        restores: restores.length,
+        calls,
+      },
+      counts,
       virtualMs: cluster.nowMs,
       days: Math.round(context.skippedMs / 86_400_000),
       hash: cluster.hash,
@@ -181,9 +191,10 @@ class Life {
     const { context, devices, server, witness, placeOf, faults } = this
     await context.sleep(atMs)
     faults[kind] = (faults[kind] ?? 0) + 1
+    context.history.events.add(kind)
     const device = devices[target % devices.length]!
     if (witness !== undefined) this.useLedger(seed).catch(context.crash)
-    await events[kind]({ context, devices, server, witness, placeOf, device, forMs, random: seededRandom(seed) })
+    await events[kind]({ kind, context, devices, server, witness, placeOf, device, forMs, random: seededRandom(seed) })
   }
 
   /** The read follows the commit at once, when another device is most likely to lack it. */
@@ -232,7 +243,10 @@ class Life {
       const reloads = context.plan.seed % 2 === 0 && this.survivor === undefined
       if (db === undefined || place.type !== 'link' || reloads) return device.kill()
       if (onConflict === 'merge') context.history.merging.add(device.name)
-      await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(() => device.kill())
+      await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(error => {
+        context.failure('call', 'the join')(error)
+        device.kill()
+      })
     })
   }
 
@@ -250,7 +264,7 @@ class Life {
     this.survivor = device
     const { context } = this
     context.tell(`${name} recovers, because the voter is an old copy`)
-    await db.cluster.recover({ confirmDataLoss: true }).catch(error => context.tell(`  it fails with ${said(error)}`))
+    await db.cluster.recover({ confirmDataLoss: true }).catch(context.failure('call', 'recover'))
     return true
   }
 
@@ -289,8 +303,11 @@ class Life {
     for (const waitMs of [2500, 10_000, 60_000, ...backlogMs]) {
       await context.sleep(waitMs)
       if (!(await this.settle())) return
-      stuck = await this.recordEnd().catch(error => [`the room cannot be read: ${said(error)}`])
-      if (stuck.length === 0 && disagreements(history.end!).length === 0) break
+      stuck = await this.recordEnd().then(
+        () => [],
+        error => [`the room cannot be read: ${said(error)}`],
+      )
+      if (stuck.length === 0 && isSettled(history)) break
     }
     history.stuck.push(...stuck)
     if (stuck.length === 0) await server?.rehearseRestore()
@@ -312,25 +329,17 @@ class Life {
     }
   }
 
-  /** Returns what is still to be done. */
-  private async recordEnd(): Promise<string[]> {
-    const { context, server, devices, faults } = this
+  private async recordEnd(): Promise<void> {
+    const { context, server, devices } = this
     const read = async (db: AppDatabase) => ({
       ...(await readRoom(db, context.newest)),
       ...(await readItems(db, context.traits)),
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
     })
-    const { values, shipped, unshipped, items, stocked, wrong } = await (server?.use(read) ??
+    const { values, jobRuns, items, stocked, wrong } = await (server?.use(read) ??
       context.within(60_000, read(devices[0]!.db!)))
     const room = { ...values, ...wrong }
-    context.history.end = { room, items, stocked, screens: this.pages.map(({ screen }) => screen!) }
-    // A job that was scheduled by a fast clock is not due yet.
-    if ('wrong-clock' in faults || 'host-clock-jump' in faults) return []
-    const { edits, losses, lostTimers } = context.history
-    const wasMerged = (order: string) =>
-      edits.some(one => order in one.writes && losses.some(loss => isAtRisk(one, loss)))
-    const isReported = (order: string) => lostTimers.size > 0 && !(order in shipped) && wasMerged(order)
-    return unshipped.filter(order => !isReported(order)).map(order => `the job of ${order} has not run exactly once`)
+    context.history.end = { room, items, stocked, jobRuns, screens: this.pages.map(({ screen }) => screen!) }
   }
 
   /** Waits until nothing is left to do. Returns false, and records why, if that does not happen. */

@@ -3,7 +3,7 @@
  */
 
 import { newAborter } from '../../../platform/simulation/cluster.ts'
-import { isHarmonyError } from '../../../src/base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
 import type { HostCore } from '../../../src/host/host.ts'
@@ -89,6 +89,7 @@ export class Server {
         return await this.context.within(120_000, call(this.random.pick(this.machines).host))
       } catch (error) {
         if (tries === 40) throw error
+        this.context.failure('host', 'a call of the operator')(error)
         await this.context.sleep(3000)
       }
     }
@@ -143,7 +144,7 @@ export class Server {
     await this.untilReady()
   }
 
-  /** Runs a host with empty disks, which restores from this bucket with the present key alone. */
+  /** Runs an empty host, which restores from this bucket. Default: the present key only. */
   async withSpare<T>(
     bucket: SimulatedBucket,
     run: (db: AppDatabase, host: HostCore) => Promise<T>,
@@ -151,8 +152,9 @@ export class Server {
   ): Promise<T> {
     const spare = new HostMachine(this.context.cluster, `spare ${++this.spares}`)
     this.context.setClock(spare.process)
+    const keys = deviation?.options?.keys ?? this.keys.slice(0, 1)
     const using = spare
-      .start({ ...this.optionsFor(spare, { bucket, backup: toLatest, ...deviation }), keys: this.keys.slice(0, 1) })
+      .start({ ...this.optionsFor(spare, { bucket, backup: toLatest, ...deviation }), keys })
       .then(host => host.use(roomName, db => run(db as unknown as AppDatabase, host)))
     return this.context.within(120_000, using).finally(() => spare.crash())
   }
@@ -163,6 +165,7 @@ export class Server {
     const isDue = () => this.expectsFence && this.isFenced
     await context.until(() => this.isSaved || isDue(), limitMs)
     if (isDue()) {
+      context.failure('backup', 'the backup')(new HarmonyError('LOCKED', 'a host is fenced'))
       context.tell('the operator takes the backup over')
       await this.insist(host => host.takeOverBackup())
     }
@@ -207,6 +210,7 @@ export class Server {
       error => {
         // The first start with a bucket fails while that does not answer.
         if (!isHarmonyError(error, 'TIMEOUT')) throw error
+        this.context.failure('host', `the start of ${machine.name}`)(error)
       },
     )
     if (host === undefined) return this.context.sleep(3000).then(() => this.start(machine))

@@ -1,7 +1,7 @@
 /** The witness of a lifetime run, and what its operator and the room's users know of it. */
 import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import type { WitnessLimits } from '../../../src/witness/server/limits.ts'
-import { type Context, said } from './context.ts'
+import type { Context } from './context.ts'
 import type { Device } from './device.ts'
 import type { Loss } from './oracle/history.ts'
 
@@ -46,7 +46,7 @@ export class Witness {
     if (db === undefined || place.type !== 'link') return
     const attempt = (text: string, call: Promise<unknown>) => {
       context.tell(`${name} ${text}`)
-      return context.within(20_000, call).catch(error => context.tell(`  it fails with ${said(error)}`))
+      return context.within(20_000, call).catch(context.failure('call', 'it'))
     }
     const isLost = () => db.cluster.status().witness === 'lost'
     // The error of the join names `recover` as the way out.

@@ -1,8 +1,10 @@
 /** Events of the app: what its users type, and what its developers release or roll back. */
 import { dayMs } from '../../hosts/bucket.ts'
 import { drawEdit, manyNotes, wholeNote } from '../app.ts'
+import type { Edit } from '../oracle/history.ts'
 import type { Page } from '../page.ts'
-import { derivedBy, needsVersion, type Release } from '../releases.ts'
+import { addedBy, type Change, derivedBy, needsVersion, type Release } from '../releases.ts'
+import { grant } from './grants.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 
 const pageOf = ({ device, random }: Scene): Page | undefined =>
@@ -46,12 +48,17 @@ async function publish(scene: Scene, release: Release): Promise<void> {
   await Promise.all(reloads)
 }
 
+const sets = ({ writes }: Edit, fields: readonly (string | undefined)[] = []): boolean =>
+  Object.entries(writes).some(([register, value]) => value !== undefined && fields.includes(register.split('.')[1]))
+
+const writesAddition = (change: Change) => (edit: Edit) => sets(edit, [addedBy[change]])
+
 function rollBack(scene: Scene): Promise<void> | undefined {
   const { context } = scene
   const last = context.published.at(-1)
   if (last === undefined || needsVersion(last)) return undefined
   context.tell(`the release that ${last} is rolled back`)
-  context.excuse(({ release }) => (release.includes(last) ? '*' : undefined))
+  grant(scene, 'older schema', writesAddition(last))
   return publish(scene, context.published.slice(0, -1))
 }
 
@@ -66,13 +73,14 @@ export const appEvents = {
     const page = pageOf(scene)
     if (page !== undefined && page.waiting.length > 0) page.withdraw(scene.random.pick(page.waiting))
   },
-  'weeks-pass'({ context, random }) {
+  'weeks-pass'(scene) {
+    const { context, server, random } = scene
     const days = random.between(7, 60)
     context.tell(`${days} days pass`)
     context.skippedMs += days * dayMs
     for (const { time } of context.cluster.world.processes) time.jumpWall(days * dayMs)
-    // A host does not remember for ever which drafts took effect.
-    context.excuse(({ exposedMs }) => (exposedMs <= context.nowMs ? 'COMMIT_UNKNOWN' : undefined))()
+    if (server !== undefined && context.skippedMs >= 30 * dayMs)
+      grant(scene, 'forgotten answer', ({ exposedMs }) => exposedMs <= context.nowMs)()
   },
   async release(scene) {
     const { context, server } = scene
@@ -80,11 +88,12 @@ export const appEvents = {
     if (change === undefined) return
     context.newest = [...context.newest, change]
     context.tell(`release ${context.newest.length} ${change}`)
-    const isDerived = (register: string) => derivedBy[change]?.some(name => register.endsWith(`.${name}`))
-    context.excuse(({ release, writes }) =>
-      !release.includes(change) && Object.keys(writes).some(isDerived) ? '*' : undefined,
+    grant(
+      scene,
+      'migrated update',
+      edit => !edit.release.includes(change) && !edit.text.startsWith('insert') && sets(edit, derivedBy[change]),
     )
-    const onDeployed = server && context.excuse(({ release }) => (release.includes(change) ? '*' : undefined))
+    const onDeployed = server && grant(scene, 'older schema', writesAddition(change))
     await publish(scene, context.newest)
     onDeployed?.()
   },

@@ -1,8 +1,10 @@
 /** What happens to the line and to the login of a device. */
 import { attachPhoto, sharedNotes } from '../app.ts'
 import type { Login } from '../login.ts'
+import type { Edit } from '../oracle/history.ts'
 import { type } from './app.ts'
 import { typeAndMerge } from './device.ts'
+import { grant } from './grants.ts'
 import { type Events, ifFree, occupy, type Scene, seconds } from './scene.ts'
 
 export async function interrupt({ context, device, forMs }: Scene, state: 'offline' | 'silent'): Promise<void> {
@@ -112,12 +114,20 @@ export const connectionEvents = {
     await context.sleep(forMs)
     await signIn(device.name)
   },
-  async removal({ context, device, server, forMs }) {
+  async removal(scene) {
+    const { context, device, server, forMs } = scene
     const key = ['removed', `token:${device.name}`]
     context.removed.add(device.name)
-    context.excuse(edit => (edit.device === device.name ? 'FORBIDDEN' : undefined))
+    let invitedMs = Number.POSITIVE_INFINITY
+    const isOwn = (edit: Edit) => edit.device === device.name
+    // A page may hear of the invitation much later.
+    const isBack = () =>
+      device.pages.every(({ db }) => db?.cluster.status().access !== false) &&
+      context.history.edits.some(one => isOwn(one) && one.madeMs > invitedMs && one.outcome?.type === 'committed')
+    grant(scene, 'removed user', edit => isOwn(edit) && !isBack())
     await server!.inTurn(`${device.name} is removed`, () => server!.use(db => db.put(key, true)))
     await context.sleep(forMs)
     await server!.inTurn(`${device.name} is invited again`, () => server!.use(db => db.delete(key)))
+    invitedMs = context.nowMs
   },
 } satisfies Events

@@ -1,9 +1,9 @@
 /** Events of a device: its pages end or freeze, and its storage fails or is replaced. */
 import { dayMs } from '../../hosts/bucket.ts'
-import { said } from '../context.ts'
 import { Device } from '../device.ts'
 import { deviceNames } from '../plan.ts'
 import { type } from './app.ts'
+import { disturb, lose } from './grants.ts'
 import { type Events, ifFree, occupy, type Scene, seconds } from './scene.ts'
 
 const stop = (scene: Scene, text: string, how: () => unknown) =>
@@ -54,7 +54,7 @@ export const deviceEvents = {
   freeze(scene) {
     const isWarned = scene.random.chance(0.6)
     const text = `is frozen for ${seconds(scene.forMs)}${isWarned ? '' : ' without a warning'}`
-    return ifFree(scene, text, () => scene.device.freeze(scene.forMs, isWarned))
+    return ifFree(scene, text, () => disturb(scene, 'frozen page', () => scene.device.freeze(scene.forMs, isWarned)))
   },
   async 'second-tab'(scene) {
     const { context, device, random, forMs } = scene
@@ -87,7 +87,7 @@ export const deviceEvents = {
         if (!staysSpare || context.history.losses.length > 0) return context.tell('  its storage stays')
       }
       device.wipe()
-      context.lose(context.nowMs, device.name)
+      lose(scene, context.nowMs, device.name)
     })
   },
   async 'device-restored'(scene) {
@@ -105,14 +105,14 @@ export const deviceEvents = {
       // The backup has these drafts without their refusal, as if the page had ended before its
       // token came. That is no excuse for one that was sent before the restore.
       for (const edit of unconfirmed) if (!senders.has(edit.number)) anonymous.add(edit)
-      context.lose(fromMs, device.name)
+      lose(scene, fromMs, device.name)
       // A peer may have been the only one with a commit.
-      if (device.place.type !== 'host' && scene.witness === undefined) context.lose(fromMs)
+      if (device.place.type !== 'host' && scene.witness === undefined) lose(scene, fromMs)
     })
   },
   'full-quota': scene =>
     ifFree(scene, `has no space for ${seconds(scene.forMs)}`, () =>
-      scene.device.disturb(async () => {
+      disturb(scene, 'failing storage', async () => {
         for (const disk of scene.device.disks) disk.full = true
         await scene.context.sleep(scene.forMs)
         for (const disk of scene.device.disks) disk.full = false
@@ -125,7 +125,7 @@ export const deviceEvents = {
     const { context, device, random, forMs } = scene
     const [disk, call] = [random.pick(device.disks), random.pick(['Read', 'Sync'] as const)]
     return ifFree(scene, `has a ${call.toLowerCase()} fail on the disk "${disk.name}", and reloads later`, () =>
-      device.disturb(async () => {
+      disturb(scene, 'failing storage', async () => {
         if (random.chance(0.6)) {
           device.kill()
           device.open()
@@ -159,8 +159,8 @@ export const deviceEvents = {
     const { db } = device
     if (db?.cluster.status().health !== 'no-quorum' || devices.length > 2 || !mayLoseStore(scene)) return
     return occupy(scene, 'gives up waiting, and recovers', async () => {
-      context.lose(0)
-      await db.cluster.recover({ confirmDataLoss: true }).catch(error => context.tell(`  it fails with ${said(error)}`))
+      lose(scene, 0)
+      await db.cluster.recover({ confirmDataLoss: true }).catch(context.failure('call', 'recover'))
     })
   },
 } satisfies Events

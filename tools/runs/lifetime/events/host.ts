@@ -1,10 +1,11 @@
 /** Events of the server: what happens to the hosts and their bucket, and what operators do. */
+import { isHarmonyError } from '../../../../src/base/errors.ts'
 import { dayMs } from '../../hosts/bucket.ts'
 import type { HostMachine } from '../../hosts/machine.ts'
-import { said } from '../context.ts'
 import { roomName } from '../open.ts'
 import { type Server, sleepAfterMs } from '../server.ts'
 import { interrupt } from './connection.ts'
+import { expectFence, grant, lose } from './grants.ts'
 import { type Events, type Scene, seconds } from './scene.ts'
 
 export type HostScene = Scene & { readonly server: Server; readonly machine: HostMachine }
@@ -28,39 +29,46 @@ export const hostEvents = {
     await context.sleep(forMs)
     machine.setFull(false)
   }),
-  'room-limit': task('the room reaches a limit', async ({ context, server, random, forMs }) => {
+  'room-limit': task('the room reaches a limit', async scene => {
+    const { context, server, random, forMs } = scene
     const limit = random.pick(['bytes', 'writesPerSecond'])
-    const onSpace = limit === 'bytes' ? context.excuse(() => 'QUOTA') : undefined
+    const onSpace = limit === 'bytes' ? grant(scene, 'full room') : undefined
     await server.insist(host => host.rooms.update(roomName, { limits: { [limit]: 1 } }))
     await context.sleep(forMs / 2)
     await server.insist(host => host.rooms.update(roomName, { limits: { [limit]: null } }))
     onSpace?.()
   }),
-  'directory-put-back': task('the directory of the host is copied', async ({ context, server, machine, forMs }) => {
+  'directory-put-back': task('the directory of the host is copied', async scene => {
+    const { context, server, machine, forMs } = scene
     const [fromMs, putBack] = [context.nowMs, machine.copyDirectories()]
     await context.sleep(forMs)
     context.tell('the directory of the host is put back')
     await server.restart(machine, 'close', () => {
       putBack()
-      server.expectsFence = true
-      context.lose(fromMs)
+      expectFence(scene)
+      lose(scene, fromMs)
     })
     await server.untilSaved(120_000)
   }),
-  'room-replaced': task('the operator notes the time', async ({ context, server, forMs }) => {
+  'room-replaced': task('the operator notes the time', async scene => {
+    const { context, server, forMs } = scene
     const [fromMs, at] = [context.nowMs, Math.ceil(context.wallMs)]
     await context.sleep(forMs / 2)
     await server.untilSaved(120_000)
     context.tell(`the room is rolled back to ${seconds(fromMs)}`)
-    const loss = context.lose(fromMs)
-    // A restore may fail, for example if the moment is no longer kept.
-    await server.machines[0]!.host.rooms.restore(roomName, { at, replace: true }).catch(error =>
-      context.tell(`  it fails with ${said(error)}`),
-    )
+    const loss = lose(scene, fromMs)
+    await server.machines[0]!.host.rooms.restore(roomName, { at, replace: true }).catch(error => {
+      context.failure('restore', 'the rollback')(error)
+      // The moment was refused, so nothing is lost.
+      const { losses } = context.history
+      if (isHarmonyError(error, 'ABSENT') || isHarmonyError(error, 'VALIDATION')) losses.splice(losses.indexOf(loss), 1)
+    })
     await server.insist(host => host.rooms.update(roomName, { timersPaused: false }))
     loss.untilMs = context.nowMs
   }),
-  'room-imported': task('the room is exported', async ({ context, server, devices, forMs }) => {
+  'room-imported': task('the room is exported', async scene => {
+    const { context, server, devices, forMs } = scene
+    const fromMs = context.nowMs
     const chunks = await server.use(async db => {
       const all: Uint8Array[] = []
       for await (const chunk of db.export()) all.push(chunk)
@@ -72,8 +80,7 @@ export const hostEvents = {
     await context.sleep(forMs / 4)
     context.tell('the export replaces the data of the room')
     // An import consists of ordinary commits, so no event tells of it.
-    const loss = context.lose(0)
-    context.wasImported = true
+    const loss = lose(scene, fromMs)
     for (const { name } of devices) context.notify(name)
     await server.use(db => db.import(file(), { replace: true }))
     loss.untilMs = context.nowMs
@@ -86,11 +93,16 @@ export const hostEvents = {
       await server.restartAll()
     }
   }),
-  'second-host': task('a second host restores from the bucket, and writes', async ({ context, server, forMs }) => {
-    server.expectsFence = true
+  'second-host': task('a second host restores from the bucket, and writes', async scene => {
+    const { context, server, forMs } = scene
+    expectFence(scene)
+    // Right after a change of the key, the backup still needs the former one.
+    const options = { keys: server.keys }
     await server
-      .withSpare(server.bucket, db => db.put(['register', 'second host'], forMs).then(() => context.sleep(forMs)))
-      .catch(error => context.tell(`  it fails with ${said(error)}`))
+      .withSpare(server.bucket, db => db.put(['register', 'second host'], forMs).then(() => context.sleep(forMs)), {
+        options,
+      })
+      .catch(context.failure('restore', 'the second host'))
     // An idle host looks every 30 seconds, and a request may hang for a minute.
     await context.until(() => server.isFenced, 130_000)
     await server.untilSaved(120_000)

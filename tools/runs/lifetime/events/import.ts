@@ -1,6 +1,6 @@
 /** A user restores a file with `replace`, and the device is killed meanwhile. */
 import { encodeText } from '../../../../src/base/text.ts'
-import { said } from '../context.ts'
+import { disturb, lose } from './grants.ts'
 import { type Events, ifFree, planHas, type Scene } from './scene.ts'
 
 /** More than one commit takes. */
@@ -15,7 +15,7 @@ async function faultAfterImport({ context, devices }: Scene): Promise<string | u
     const db = devices.find(one => !one.isApart && one.db !== undefined)?.db
     if (db === undefined) continue
     const keys = ['before the import', ['~', 0], ['~', paddingKeys - 1]]
-    const found = await context.within(15_000, db.getMany(keys)).catch(() => undefined)
+    const found = await context.within(15_000, db.getMany(keys)).catch(context.failure('call', 'a read'))
     if (found === undefined) continue
     const [former, first, last] = found.map(value => value !== undefined)
     if (first === last && first !== former) return undefined
@@ -31,6 +31,7 @@ export const importEvents = {
     // A merge would bring former data back.
     if (planHas(scene, ['recover', 'device-restored', 'witness-put-back', 'witness-wiped', 'new-device'])) return
     if (db === undefined || device.state !== 'free') return
+    const fromMs = context.nowMs
     const chunks: Uint8Array[] = []
     async function* file() {
       yield* [...chunks, padding()]
@@ -40,13 +41,13 @@ export const importEvents = {
       await db.put('before the import', 0)
       return true
     }
-    if (!(await context.within(10_000, save()).catch(() => false)) || device.db !== db) return
-    const loss = context.lose(0)
+    if (!(await context.within(10_000, save()).catch(context.failure('call', 'the export'))) || device.db !== db) return
+    const loss = lose(scene, fromMs)
     loss.untilMs = Number.POSITIVE_INFINITY
     for (const { name } of devices) context.notify(name)
     const interrupted = async (): Promise<void> => {
       await ifFree(scene, 'imports a file, and is killed', async () => {
-        db.import(file(), { replace: true }).catch(error => context.tell(`  it fails with ${said(error)}`))
+        db.import(file(), { replace: true }).catch(context.failure('call', 'the import'))
         await context.sleep(random.unit() * random.pick([30, 150, 1000]))
         device.kill()
         await context.sleep(scene.forMs)
@@ -55,7 +56,11 @@ export const importEvents = {
       if (fault !== undefined) context.history.stuck.push(fault)
     }
     const running = interrupted()
-    await Promise.all(devices.map(one => one.disturb(() => running)))
+    const peers = context.hasPeers ? devices : []
+    await Promise.all([
+      running,
+      ...peers.map(one => disturb({ ...scene, device: one }, 'import without quorum', () => running)),
+    ])
     loss.untilMs = context.nowMs
   },
 } satisfies Events

@@ -1,6 +1,5 @@
 /** A user moves the room to a new link, and brings that link to the other devices. */
 import { decodeLink } from '../../../../src/core-ports/link.ts'
-import { said } from '../context.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 
 /** Undefined: the user has to try again. A move that a crash has interrupted ends by itself. */
@@ -9,9 +8,9 @@ async function tryMove({ context, device, random }: Scene, old: string): Promise
   const room = cluster?.status().room
   if (cluster === undefined || room === undefined) return undefined
   const moving = (room === decodeLink(old).room ? cluster.move() : cluster.share()).catch(
-    error => void context.tell(`  the move fails with ${said(error)}`),
+    context.failure('call', 'the move'),
   )
-  if (random.chance(0.6)) return context.within(60_000, moving).catch(() => undefined)
+  if (random.chance(0.6)) return context.within(60_000, moving).catch(context.failure('call', 'the move'))
   await context.sleep(random.unit() * random.pick([20, 100, 800]))
   context.tell(`  ${device.name} is killed during the move`)
   device.kill()
@@ -27,7 +26,7 @@ async function follow(scene: Scene, link: string): Promise<void> {
     const { db } = device
     if (db === undefined || random.chance(0.5)) return device.kill()
     await context.within(random.pick([50, 500, 40_000]), db.cluster.join(link)).catch(error => {
-      context.tell(`  ${device.name} reloads after ${said(error)}`)
+      context.failure('call', `the join of ${device.name}`)(error)
       device.kill()
     })
   })

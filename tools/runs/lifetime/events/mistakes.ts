@@ -96,10 +96,15 @@ export const mistakeEvents = {
       flags,
     )
     // After a wrong clock, the moment may be refused.
-    if (!(await work.catch(error => context.tell(`  it fails with ${said(error)}`)))) return
-    const found = await server.withSpare(copy, db => db.get(probeKey), flags).catch(error => error)
-    if (found !== 'newer' && !isHarmonyError(found))
-      context.history.silences.push('a leftover --at gives up newer commits')
+    if (!(await work.catch(context.failure('restore', 'the restore')))) return
+    await server
+      .withSpare(copy, db => db.get(probeKey), flags)
+      .then(
+        found => {
+          if (found !== 'newer') context.history.silences.push('a leftover --at gives up newer commits')
+        },
+        context.failure('restore', 'the next start'),
+      )
   }),
   'stopped-early': task('the host is stopped, to be restored elsewhere', async scene => {
     const { server, machine, random } = scene

@@ -10,6 +10,7 @@ import type { Server } from '../server.ts'
 import type { Witness } from '../witness.ts'
 
 export interface Scene {
+  readonly kind: EventKind
   readonly context: Context
   readonly devices: Device[]
   /** Undefined without a host. */

@@ -1,11 +1,11 @@
 /** Events of a room with a witness: its moves, what happens to its server, and lone devices. */
 import { createDatabase } from '../../../../src/index.ts'
-import { said } from '../context.ts'
 import type { Device } from '../device.ts'
 import { callLedger, insistOnCommit } from '../ledger.ts'
 import { openStore, via } from '../open.ts'
 import type { Witness } from '../witness.ts'
 import { type } from './app.ts'
+import { grant, lose } from './grants.ts'
 import { type Events, occupy, type Scene, seconds } from './scene.ts'
 
 type WitnessScene = Scene & { readonly witness: Witness }
@@ -24,7 +24,7 @@ async function move({ context, witness }: WitnessScene, device: Device, isWanted
     context.tell(`  the room has ${isWanted ? 'a' : 'no'} witness`)
     if (isWanted) witness.votesSinceMs = context.nowMs
   } catch (error) {
-    context.tell(`  setWitness fails with ${said(error)}`)
+    context.failure('call', 'setWitness')(error)
   }
 }
 
@@ -38,7 +38,7 @@ async function writeMuch({ context, device, random }: Scene): Promise<void> {
 async function limit(scene: WitnessScene, name: string, freeBytes: number, meanwhile: () => Promise<void>) {
   const { context, witness, forMs } = scene
   const bytes = Math.max(1, (witness.machine.running?.service.stats().bytes ?? 0) + freeBytes)
-  const onSpace = context.excuse(() => 'QUOTA')
+  const onSpace = grant(scene, 'full room')
   witness.limits = { [name]: bytes }
   await witness.restart(`gets a ${name} of ${bytes}`, 'kept')
   await context.sleep(forMs / 4)
@@ -97,7 +97,8 @@ export const witnessEvents = {
   'witness-kill': single('kill', ({ context, witness, random, forMs }) =>
     witness.restart(`dies for ${seconds(forMs / 2)}`, random.pick(['kept', 'lost']), () => context.sleep(forMs / 2)),
   ),
-  'witness-put-back': single('copy', async ({ context, witness, forMs }) => {
+  'witness-put-back': single('copy', async scene => {
+    const { context, witness, forMs } = scene
     context.tell('the directory of the witness is copied')
     const [fromMs, { disk }] = [context.nowMs, witness.machine.process]
     const copy = context.cluster.world.process(`witness backup ${fromMs}`).disk
@@ -107,13 +108,14 @@ export const witnessEvents = {
       disk.wipe()
       disk.copyFrom(copy)
       // A copy without the room's log is as good as none.
-      context.lose(witness.votesSinceMs <= fromMs ? fromMs : 0)
+      lose(scene, witness.votesSinceMs <= fromMs ? fromMs : 0)
     })
   }),
-  'witness-wiped': single('wipe', async ({ context, witness, forMs }) => {
+  'witness-wiped': single('wipe', async scene => {
+    const { context, witness, forMs } = scene
     await witness.restart('loses its directory', 'kept', () => {
       witness.machine.process.disk.wipe()
-      context.lose(0)
+      lose(scene, 0)
     })
     await context.sleep(forMs)
   }),

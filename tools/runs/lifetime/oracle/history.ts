@@ -2,6 +2,7 @@
  * What the users of a lifetime run did and saw. Data are *registers*, such as `a.title`, which keep
  * their names and values over all schemas. Times are virtual milliseconds.
  */
+import type { Excuse } from './excuses.ts'
 
 /** A missing register is absent. */
 export type Values = Readonly<Record<string, number | undefined>>
@@ -48,12 +49,16 @@ export interface Edit {
   keptMs?: number
   /** The first that its user has heard. */
   outcome?: Outcome
-  /** Codes with which the data, or the events so far, may refuse it. `*`: any. */
-  readonly excuses: Set<string>
+  /** What the events so far have granted it. */
+  readonly excuses: Set<Excuse>
 }
 
 export const described = ({ number, device, text, outcome }: Edit): string =>
   `edit ${number} of ${device} (${text}; ${outcome?.type ?? 'kept'})`
+
+/** It is committed, or it was kept and its user has not heard that it failed. */
+export const isMeant = ({ keptMs, outcome }: Edit): boolean =>
+  outcome === undefined ? keptMs !== undefined : outcome.type === 'committed'
 
 export type Outcome = { readonly atMs: number } & (
   | { readonly type: 'committed' | 'withdrawn' }
@@ -80,6 +85,21 @@ export interface Viewer {
   readonly openedMs: number
 }
 
+/** Until then, a page need not open or keep up. */
+export interface Delay {
+  readonly excuse: Excuse
+  readonly untilMs: number
+}
+
+/** An error that a user or the operator has got, other than the refusal of a draft. */
+export interface Failure {
+  /** `page`: an opening or an edit. `call`: any other call of a device. */
+  readonly of: 'page' | 'call' | 'host' | 'restore' | 'backup'
+  readonly code: string
+  readonly text: string
+  readonly edit?: Edit | undefined
+}
+
 /** The live results of a page at one moment. */
 export interface Screen {
   readonly viewer: Viewer
@@ -87,8 +107,11 @@ export interface Screen {
   /** A text says why it shows nothing. */
   readonly shown: Values | string
   readonly items: readonly Item[]
-  /** Since then, neither a freeze nor a failing storage has held the page up. */
-  readonly undisturbedMs: number
+  /** Of the error that it shows. */
+  readonly code: string | undefined
+  /** Why it may show an error, or other data than those of its user. */
+  readonly excuse: Excuse | undefined
+  readonly delays: readonly Delay[]
   /** Numbers of the drafts that are listed with `wouldBeRefused`. */
   readonly doubted: readonly number[]
   readonly isMerging: boolean
@@ -123,9 +146,14 @@ export interface End {
   /** The names of the items that committed mutators have inserted. */
   readonly stocked: readonly string[]
   readonly screens: readonly Screen[]
+  /** How often the job of an order has run, unless that is once. */
+  readonly jobRuns: Values
 }
 
 export class History {
+  /** The kinds of the events that have begun. */
+  readonly events = new Set<string>()
+  readonly failures: Failure[] = []
   /** By the number of an edit, the user in whose name a host first ran it. */
   readonly senders = new Map<number, string>()
   /** Made in the copy of another user, whose storage has no record of who was signed in. */

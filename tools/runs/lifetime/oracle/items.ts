@@ -2,6 +2,7 @@
  * Judges which document an edit has reached, and whether it has stored what the screen showed. An
  * item has the name that its insert gave it, and the number of its last edit as a mark.
  */
+import type { Allowance } from './allowance.ts'
 import { described, type Edit, type End, type History, type Item } from './history.ts'
 
 /** What `judge.ts` knows of the edits. */
@@ -9,16 +10,19 @@ export interface Standing {
   isSure(edit: Edit): boolean
   mayStand(edit: Edit): boolean
   mayBeLost(edit: Edit): boolean
+  isCommittedBefore(edit: Edit, ms: number): boolean
   precedes(first: Edit, next: Edit): boolean
 }
 
 export class ItemJudge {
   private readonly history: History
   private readonly standing: Standing
+  private readonly allowance: Allowance
 
-  constructor(history: History, standing: Standing) {
+  constructor(history: History, standing: Standing, allowance: Allowance) {
     this.history = history
     this.standing = standing
+    this.allowance = allowance
   }
 
   *faults(): Iterable<string> {
@@ -43,7 +47,7 @@ export class ItemJudge {
     const inserts = history.edits.filter(edit => edit.aim?.type === 'insert' && standing.isSure(edit))
     for (const name of new Set([...stocked, ...inserts.map(({ aim }) => aim!.name), ...items.map(one => one.name)])) {
       const maker = this.makerOf(name)
-      if (this.mayBeLost(maker)) continue
+      if (standing.mayBeLost(maker)) continue
       const [item, twin] = items.filter(one => one.name === name)
       const deletes = (edit: Edit): boolean =>
         edit.aim?.type === 'delete' &&
@@ -59,7 +63,7 @@ export class ItemJudge {
     const { standing, history } = this
     const [maker, last] = [this.makerOf(name), this.editOf(mark)]
     for (const edit of [maker, last]) if (!standing.mayStand(edit)) yield `the item ${name} has ${described(edit)}`
-    if (this.isEditedAndDeleted(name)) return
+    if (this.isEditedAndDeleted(name) && this.allowance.allows('edit beats deletion')) return
     for (const edit of history.edits) {
       const { aim, outcome } = edit
       if (aim?.name !== name || edit === maker) continue
@@ -69,7 +73,8 @@ export class ItemJudge {
       // Until a draft is kept, its creator is the likely one. A repeated delete takes that over.
       const isUnkept = (one: Edit): boolean =>
         one.keptMs === undefined && (one === edit || (one.aim?.type === 'delete' && one.aim.name === name))
-      if (wasThere && !history.edits.some(isUnkept) && outcome?.type === 'refused' && outcome.code === 'ABSENT')
+      if (!wasThere || outcome?.type !== 'refused' || outcome.code !== 'ABSENT') continue
+      if (!(history.edits.some(isUnkept) && this.allowance.allows('unkept draft', outcome.code)))
         yield `the item is there, so nothing explains ${described(edit)}: ${outcome.reason}`
     }
   }
@@ -82,13 +87,9 @@ export class ItemJudge {
     return isMerged && of('delete').length > 0 && of('update').some(edit => this.standing.mayBeLost(edit))
   }
 
-  /** A merge leaves out an item whose chosen id the room has. */
-  private mayBeLost(maker: Edit): boolean {
-    return this.standing.mayBeLost(maker) || (maker.isApart && maker.aim?.id !== undefined)
-  }
-
   private mayMiss(edit: Edit): boolean {
-    return this.makerOf(edit.aim!.name).aim?.id !== undefined && (this.isReused(edit) || this.isLate(edit))
+    const isChosen = this.makerOf(edit.aim!.name).aim?.id !== undefined
+    return isChosen && (this.isReused(edit) || this.isLate(edit)) && this.allowance.allows('reused id')
   }
 
   /** Its user had heard already that the item was not created. */
@@ -104,7 +105,7 @@ export class ItemJudge {
     const { id } = edit.aim!
     if (!standing.mayStand(maker)) return false
     const frees = (other: Edit) => other !== edit && other.aim?.type === 'delete' && other.aim.id === id
-    return this.mayBeLost(maker) || history.edits.some(other => frees(other) && standing.mayStand(other))
+    return standing.mayBeLost(maker) || history.edits.some(other => frees(other) && standing.mayStand(other))
   }
 
   private makerOf(name: string): Edit {

@@ -6,12 +6,15 @@
  * of its queue, and all that were made after it was known to be committed. A register is right if
  * it has the value of an edit that precedes none of the edits that its reader is *owed*.
  */
+import type { Allowance } from './allowance.ts'
+import { ErrorJudge } from './errors.ts'
 import {
   described,
   type Edit,
   type End,
   type History,
   type Item,
+  isMeant,
   type Loss,
   type Screen,
   type Values,
@@ -24,10 +27,7 @@ import { faultOfLedger, syncMs } from './ledger.ts'
 const patienceMs = 4000
 const never = Number.POSITIVE_INFINITY
 
-/** Each violation begins with the name of its promise. */
-export const judge = (history: History): string[] => [...new Judge(history).violations()]
-
-export const disagreements = ({ room, items, screens }: End): string[] =>
+const disagreements = ({ room, items, screens }: End): string[] =>
   screens.flatMap(({ viewer, shown, items: listed }) => {
     const differs =
       typeof shown === 'string' ? shown : difference({ ...shown, ...marksOf(listed) }, { ...room, ...marksOf(items) })
@@ -37,8 +37,10 @@ export const disagreements = ({ room, items, screens }: End): string[] =>
 const marksOf = (items: readonly Item[]): Values =>
   Object.fromEntries(items.map(({ id, name, mark }) => [`item ${name} as ${id}`, mark]))
 
-class Judge implements Standing {
+export class Judge implements Standing {
   private readonly history: History
+  private readonly allowance: Allowance
+  private readonly errors: ErrorJudge
   private readonly writers = new Map<string, Edit[]>()
   /** The losses that may have undone an edit, or its refusal. */
   private readonly risks = new Map<Edit, readonly Loss[]>()
@@ -48,20 +50,26 @@ class Judge implements Standing {
   /** When each page first showed an edit. A page that never showed data has no entry. */
   private readonly seen = new Map<Viewer, { readonly firstMs: number; readonly edits: Map<Edit, number> }>()
 
-  constructor(history: History) {
+  constructor(history: History, allowance: Allowance) {
     this.history = history
-    this.overruled = new Set(overruledByMerges(history))
+    this.allowance = allowance
+    this.errors = new ErrorJudge(history, this, allowance)
+    this.overruled = new Set([...overruledByMerges(history)].filter(() => allowance.allows('edit beats deletion')))
+    const losses = history.losses.filter(({ device }) =>
+      allowance.allows(device === undefined ? 'lost commits' : 'lost drafts'),
+    )
     for (const edit of history.edits) {
       for (const register of Object.keys(edit.writes))
         this.writers.set(register, [...(this.writers.get(register) ?? []), edit])
       if (edit.outcome?.type === 'committed' && !edit.isApart) this.committedMs.set(edit, edit.outcome.atMs)
       this.risks.set(
         edit,
-        history.losses.filter(loss => isAtRisk(edit, loss)),
+        losses.filter(loss => isAtRisk(edit, loss)),
       )
     }
   }
 
+  /** Each begins with the name of its promise. */
   *violations(): Iterable<string> {
     const { edits, screens, end, stuck, restores } = this.history
     const broken = new Set<string>()
@@ -72,16 +80,28 @@ class Judge implements Standing {
       broken.add(store)
       yield `${this.promiseOf(screen)}: at ${(screen.atMs / 1000).toFixed(3)} s, ${name} ${fault}`
     }
-    const disorder = faultOfLedger(this.history)
+    const disorder = faultOfLedger(this.history, this.allowance)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const what of stuck) yield `Progress: ${what}`
-    for (const edit of edits) yield* [...this.faultsOfRefusal(edit), ...this.faultsOfSender(edit)]
-    for (const fault of new Set(new ItemJudge(this.history, this).faults())) yield `Intent: ${fault}`
-    if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...disagreements(end)]
+    yield* this.errors.violations()
+    for (const edit of edits) yield* this.faultsOfSender(edit)
+    for (const fault of new Set(new ItemJudge(this.history, this, this.allowance).faults())) yield `Intent: ${fault}`
+    if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...this.unsettled(end)]
     for (const what of this.history.silences) yield `Restore: ${what}`
     for (const { room, restored } of restores) {
       const fault = typeof restored === 'string' ? `fails with ${restored}` : difference(restored, room)
       if (fault !== undefined) yield `Restore: nothing was unsent, but the restored room ${fault}`
+    }
+  }
+
+  /** The violations that more time could end. */
+  *unsettled(end: End): Iterable<string> {
+    const { history, allowance } = this
+    yield* disagreements(end)
+    for (const [order, runs] of Object.entries(end.jobRuns)) {
+      const isReported = history.lostTimers.size > 0 && this.writers.get(order)?.some(edit => this.mayBeLost(edit))
+      if (runs === 0 && ((isReported && allowance.allows('partial merge')) || allowance.allows('wrong clock'))) continue
+      yield `Progress: the job of ${order} has run ${runs} times`
     }
   }
 
@@ -92,7 +112,10 @@ class Judge implements Standing {
   }
 
   private faultOfScreen(screen: Screen): string | undefined {
-    const { viewer, atMs, shown, undisturbedMs } = screen
+    const { viewer, atMs, shown, excuse, delays } = screen
+    if (excuse !== undefined && this.allowance.allows(excuse)) return undefined
+    const excused = delays.filter(delay => this.allowance.allows(delay.excuse))
+    const undisturbedMs = Math.max(viewer.openedMs, ...excused.map(({ untilMs }) => untilMs))
     const earlier = [...this.seen].filter(
       ([other, { firstMs }]) => other === viewer || (other.store === viewer.store && firstMs <= viewer.openedMs),
     )
@@ -113,7 +136,7 @@ class Judge implements Standing {
       earlier.some(([other, { edits }]) => (edits.get(edit) ?? never) <= (other === viewer ? atMs : viewer.openedMs))
     const isOwed = (edit: Edit): boolean => {
       if (!isMeant(edit) || this.overruled.has(edit) || this.isForgiven(edit, screen)) return false
-      if (edit.queue === viewer.queue && atMs - Math.max(edit.keptMs!, undisturbedMs) > patienceMs) return true
+      if (edit.queue === viewer.queue && atMs - Math.max(edit.keptMs ?? never, undisturbedMs) > patienceMs) return true
       // A committed state has all that precedes any of its edits.
       return wasShown(edit) || (this.isSure(edit) && !edit.isApart && foreign.some(next => this.precedes(edit, next)))
     }
@@ -125,16 +148,23 @@ class Judge implements Standing {
 
   /** Whether the page has a reason, which its user can know, not to show this edit. */
   private isForgiven(edit: Edit, { viewer, atMs, doubted, isMerging }: Screen): boolean {
-    if (doubted.includes(edit.number) || (isMerging && edit.device === viewer.device)) return true
-    if (edit.device === viewer.device && this.history.afterRemoval.has(edit) && atMs >= edit.outcome!.atMs - patienceMs)
+    const { history, allowance } = this
+    const isOwn = edit.device === viewer.device
+    if (doubted.includes(edit.number) && allowance.allows('doubted draft')) return true
+    if (((isMerging && isOwn) || this.mayReturnInPart(edit, viewer, atMs)) && allowance.allows('partial merge'))
       return true
-    const mayWait = edit.device === viewer.device && (edit.outcome?.atMs ?? never) > atMs - patienceMs
-    if (mayWait && edit.release.some(change => !viewer.release.includes(change))) return true
-    const failures = this.history.powerFailures.filter(one => one.device === viewer.device && one.atMs <= atMs)
-    if (failures.some(one => this.learnedMs(edit, one.device) > one.atMs - syncMs && edit.madeMs <= one.atMs))
+    const isUnheard = isOwn && history.afterRemoval.has(edit) && atMs >= edit.outcome!.atMs - patienceMs
+    if (isUnheard && allowance.allows('removed user')) return true
+    const mayWait = isOwn && (edit.outcome?.atMs ?? never) > atMs - patienceMs
+    if (mayWait && edit.release.some(change => !viewer.release.includes(change)) && allowance.allows('older schema'))
       return true
-    if (this.mayReturnInPart(edit, viewer, atMs)) return true
-    const notices = this.history.notices.filter(one => one.device === viewer.device && one.atMs <= atMs + patienceMs)
+    const failures = history.powerFailures.filter(one => one.device === viewer.device && one.atMs <= atMs)
+    const isUnsynced = failures.some(
+      one => this.learnedMs(edit, one.device) > one.atMs - syncMs && edit.madeMs <= one.atMs,
+    )
+    if (isUnsynced && allowance.allows('power failure')) return true
+    if (!this.mayBeLost(edit)) return false
+    const notices = history.notices.filter(one => one.device === viewer.device && one.atMs <= atMs + patienceMs)
     // A guest's page knows no history from before its first screen.
     if (viewer.isGuest) notices.push({ device: viewer.device, atMs: this.seen.get(viewer)!.firstMs })
     return this.risks
@@ -167,8 +197,7 @@ class Judge implements Standing {
       if (hidden.some(name => register.endsWith(name))) continue
       const value = values[register]
       const writers = this.writers.get(register) ?? []
-      // All users write this key, and a merge keeps the room's value.
-      const due = writers.filter(edit => owed.has(edit) && !(edit.isApart && register === 'last.stock'))
+      const due = writers.filter(edit => owed.has(edit))
       if (value === undefined && due.length === 0) continue
       const sources = writers.filter(edit => edit.writes[register] === value)
       if (sources.some(source => isPossible(source) && !due.some(edit => this.precedes(source, edit)))) continue
@@ -179,59 +208,11 @@ class Judge implements Standing {
     return undefined
   }
 
-  private *faultsOfRefusal(edit: Edit): Iterable<string> {
-    const { outcome, excuses } = edit
-    if (outcome?.type !== 'refused') return
-    if (!outcome.hasArguments) yield `Intent: ${described(edit)} is listed without its arguments`
-    // Its page ended before the draft was kept, so the base for a migration may be missing.
-    if (edit.keptMs === undefined && outcome.code === 'VALIDATION') return
-    const insert = this.history.edits.find(({ text }) => text === edit.text.replace(/^delete/, 'insert'))
-    // The delete of a note is refused with its insert.
-    if (outcome.code === 'ABSENT' && insert !== undefined && insert !== edit && !isMeant(insert)) return
-    // A draft shares the doubt about its creator, which a restore has brought back.
-    const creator = edit.aim === undefined ? insert : this.history.edits[Number.parseInt(edit.aim.name, 10) - 1]
-    const isDoubted =
-      creator?.device === edit.device &&
-      (creator.excuses.has(outcome.code) || this.mayBeLost(creator) || this.waitsAgain(creator, edit))
-    if (outcome.code === 'COMMIT_UNKNOWN' && isDoubted) return
-    if (this.isOvertakenByCopy(edit)) return
-    const isExcused = excuses.has('*') || excuses.has(outcome.code) || this.mayBeLost(edit)
-    if (!isExcused) yield `Intent: nothing explains ${described(edit)}: ${outcome.code}, ${outcome.reason}`
-  }
-
-  /**
-   * Whether a copy of its device has committed while this draft may have waited for its answer.
-   * The copy acknowledges the outcomes of both, so only the answer is lost: see `isSure`.
-   */
-  private isOvertakenByCopy({ device, exposedMs, outcome }: Edit): boolean {
-    const { copies, edits } = this.history
-    if (outcome?.type !== 'refused' || outcome.code !== 'COMMIT_UNKNOWN' || !copies.has(device)) return false
-    return edits
-      .filter(one => one.device !== device && copies.has(one.device) && this.mayStand(one))
-      .some(one => one.exposedMs < outcome.atMs && (one.outcome?.atMs ?? never) > exposedMs)
-  }
-
-  /**
-   * Whether a backup from before its commit has put `creator` back into the outbox, ahead of
-   * `edit`. It has left again once that outbox has committed a new draft.
-   */
-  private waitsAgain(creator: Edit, edit: Edit): boolean {
-    const { edits, losses } = this.history
-    const isCommittedBefore = (one: Edit, ms: number): boolean => (this.committedMs.get(one) ?? never) < ms
-    const isRestored = losses.some(
-      ({ device, fromMs, atMs }) =>
-        device === edit.device &&
-        atMs <= edit.madeMs &&
-        creator.madeMs <= fromMs &&
-        !isCommittedBefore(creator, fromMs),
-    )
-    return isRestored && !edits.some(one => one.queue === edit.queue && isCommittedBefore(one, edit.madeMs))
-  }
-
   private *faultsOfSender(edit: Edit): Iterable<string> {
     const { senders, anonymous } = this.history
     const sender = senders.get(edit.number) ?? edit.user
-    if (edit.user !== undefined && sender !== edit.user && !anonymous.has(edit))
+    if (edit.user === undefined || sender === edit.user) return
+    if (!(anonymous.has(edit) && this.allowance.allows('drafts of the last user')))
       yield `Intent: ${edit.user} has made ${described(edit)}, but it was sent in the name of ${sender}`
   }
 
@@ -248,10 +229,15 @@ class Judge implements Standing {
   /** It has to take effect, and to last. */
   isSure(edit: Edit): boolean {
     const hasRun =
-      this.isOvertakenByCopy(edit) &&
+      this.errors.isOvertakenByCopy(edit) &&
       edit.excuses.size === 0 &&
+      this.errors.codeOfConflict(edit) === undefined &&
       !this.history.losses.some(({ device }) => device === edit.device)
     return (isMeant(edit) || hasRun) && !this.mayBeLost(edit) && !this.overruled.has(edit)
+  }
+
+  isCommittedBefore(edit: Edit, ms: number): boolean {
+    return (this.committedMs.get(edit) ?? never) < ms
   }
 
   mayBeLost(edit: Edit): boolean {
@@ -263,21 +249,20 @@ class Judge implements Standing {
     if (this.mayBeLost(edit)) return true
     if (outcome?.type !== 'refused') return outcome?.type !== 'withdrawn'
     // A removed user cannot ask what became of a draft whose answer was lost.
-    return outcome.code === 'COMMIT_UNKNOWN' || (outcome.code === 'FORBIDDEN' && excuses.has('FORBIDDEN'))
+    return (
+      outcome.code === 'COMMIT_UNKNOWN' ||
+      (excuses.has('removed user') && this.allowance.allows('removed user', outcome.code))
+    )
   }
 
   precedes(first: Edit, next: Edit): boolean {
     if (first.queue === next.queue) return first.number < next.number
     // After a loss, an edit may take effect a second time.
-    return (this.committedMs.get(first) ?? never) < next.madeMs && !this.mayBeLost(first)
+    return this.isCommittedBefore(first, next.madeMs) && !this.mayBeLost(first)
   }
 }
 
-/** It was kept, and its user has not heard that it failed. */
-const isMeant = ({ keptMs, outcome }: Edit): boolean =>
-  keptMs !== undefined && (outcome === undefined || outcome.type === 'committed')
-
-export function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, loss: Loss): boolean {
+function isAtRisk({ device, madeMs, exposedMs, outcome, isApart }: Edit, loss: Loss): boolean {
   if (loss.device !== undefined && loss.device !== device) return false
   // No user hears when a merge has added it.
   if (isApart) return madeMs <= loss.untilMs

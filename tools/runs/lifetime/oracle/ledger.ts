@@ -2,15 +2,18 @@
  * Judges the calls of the ledger by strict serializability. Each call returns the whole list, which
  * names its place in the serial order. So no search is needed.
  */
+import type { Allowance } from './allowance.ts'
 import type { History, LedgerCall } from './history.ts'
 
 type Answered = LedgerCall & { readonly answer: NonNullable<LedgerCall['answer']> }
+type MayLack = (call: Answered, lacked: Answered) => boolean
 
 /** A peer syncs that an entry is committed within this time. */
 export const syncMs = 1500
 
-export function faultOfLedger(history: History): string | undefined {
+export function faultOfLedger(history: History, allowance: Allowance): string | undefined {
   const answered = history.ledger.filter((call): call is Answered => call.answer !== undefined)
+  const mayLack: MayLack = (call, lacked) => isForked(history, lacked, call) && allowance.allows('lost commits')
   for (const call of answered) {
     const { list, atMs } = call.answer
     const stray = list.find((number, at) => {
@@ -19,18 +22,18 @@ export function faultOfLedger(history: History): string | undefined {
     })
     if (stray !== undefined) return `${described(call)} has ${stray}, which was refused, repeated or not yet made`
     for (const other of answered) {
-      const fault = has(call, other) ? undefined : faultOfLack(history, call, other)
+      const fault = has(call, other) ? undefined : faultOfLack(mayLack, call, other)
       if (fault !== undefined) return `${described(call)} ${fault} ${described(other)}`
     }
   }
   return undefined
 }
 
-function faultOfLack(history: History, call: Answered, lacked: Answered): string | undefined {
-  if (isForked(history, lacked, call)) return undefined
+function faultOfLack(mayLack: MayLack, call: Answered, lacked: Answered): string | undefined {
+  if (mayLack(call, lacked)) return undefined
   if (lacked.answer.atMs < call.madeMs) return 'lacks the earlier'
   const overlaps = call.answer.atMs >= lacked.madeMs
-  return overlaps && !has(lacked, call) && !isForked(history, call, lacked) ? 'contradicts' : undefined
+  return overlaps && !has(lacked, call) && !mayLack(lacked, call) ? 'contradicts' : undefined
 }
 
 /**
