@@ -57,7 +57,7 @@ export const split = {
  * @type {Record<string, string>}
  */
 export const gated = {
-  simulation: 'backup-damage lifetime-restores *released share',
+  simulation: 'backup-damage lifetime-plans *released share',
   node: `
     released-app released-board released-fields released-imports released-moves released-operators
     released-peers released-shop released-uploads released-witness`,

@@ -4,7 +4,7 @@ import { afterAll, expect, it } from 'vitest'
 import type { EventKind, Setup, Trait } from '../../tools/runs/lifetime/plan.ts'
 import type * as Run from '../../tools/runs/lifetime/run.ts'
 import { bundle, type Mutation, removeBundles } from '../support/mutated-bundle.ts'
-import { drawnPlans, keptPlans } from './lifetime-seeds.ts'
+import { drawnPlan, keptPlans } from './lifetime-seeds.ts'
 
 interface Breach extends Mutation {
   readonly promise: string
@@ -134,12 +134,15 @@ const breaches: readonly Breach[] = [
   },
 ]
 
+/** The same in a deep run, whose few new seeds might lack what a breach needs. */
+const plans = [...keptPlans, ...Array.from({ length: 50 }, (_, at) => drawnPlan(at + 1))]
+
 afterAll(removeBundles)
 
 it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   const { runLifetime } = (await import(await bundle('tools/runs/lifetime/run.ts', breach))) as typeof Run
   const broken: string[] = []
-  for (const { plan } of [...keptPlans, ...drawnPlans]) {
+  for (const { plan } of plans) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
     await setImmediate()

@@ -1,8 +1,7 @@
-/** The plans of the lifetime simulation that the tests run: the kept ones, and the first seeds. */
+/** The plans of the lifetime simulation that the tests run: the kept ones, and those of seeds. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { drawLifetimePlan, isLifetimePlan, type LifetimePlan } from '../../tools/runs/lifetime/plan.ts'
-import { seedsOf } from '../support/seeds.ts'
 
 const folder = join(import.meta.dirname, 'lifetime-plans')
 
@@ -17,8 +16,8 @@ export const keptPlans = readdirSync(folder)
   .sort()
   .map(name => ({ name, plan: keptPlan(name), flags: `--schedule ${join(folder, name)}` }))
 
-export const drawnPlans = seedsOf(50, 3000).map(seed => ({
+export const drawnPlan = (seed: number) => ({
   name: `seed ${seed}`,
   plan: drawLifetimePlan(seed),
   flags: `--seed ${seed}`,
-}))
+})
