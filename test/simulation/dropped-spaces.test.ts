@@ -4,6 +4,7 @@ import { insideOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
 import type { Transaction } from '../../src/api/types.ts'
 import { noSession } from '../../src/cluster/peer-types.ts'
+import { isDeep } from '../support/seeds.ts'
 
 test('a transaction whose spaces are dropped in the middle runs again', async () => {
   const cluster = simulate('dropped in the middle')
@@ -11,7 +12,7 @@ test('a transaction whose spaces are dropped in the middle runs again', async ()
   let isOver = false
   const move = async () => {
     const room = one.db.space('room')
-    for (let n = 0; n < 40; n++) {
+    for (let n = 0; n < (isDeep ? 40 : 12); n++) {
       const home = n % 2 === 0 ? one.db : one.db.space('home')
       const count = async (tx: Transaction) => {
         tx.in(room).put('n', ((await tx.in(room).get<number>('n')) ?? 0) + 1)

@@ -11,6 +11,8 @@ interface Breach extends Mutation {
   readonly fault: string
   /** Other plans cannot notice it, and are skipped. */
   readonly needs: readonly (Setup | EventKind | Trait)[]
+  /** The plan that noticed it last time, which is tried first. The test prints a new one. */
+  readonly likely?: string
 }
 
 const breaches: readonly Breach[] = [
@@ -142,12 +144,14 @@ afterAll(removeBundles)
 it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   const { runLifetime } = (await import(await bundle('tools/runs/lifetime/run.ts', breach))) as typeof Run
   const broken: string[] = []
-  for (const { plan } of plans) {
+  for (const { name, plan } of new Set([...plans.filter(one => one.name === breach.likely), ...plans])) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
     await setImmediate()
     broken.push(...(await runLifetime(plan)).violations.map(violation => violation.split(':')[0]!))
-    if (broken.includes(breach.promise)) break
+    if (!broken.includes(breach.promise)) continue
+    if (name !== breach.likely) console.log(`${breach.fault}: noticed by ${name}`)
+    break
   }
   expect(broken).toContain(breach.promise)
 })

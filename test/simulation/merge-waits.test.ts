@@ -4,6 +4,7 @@ import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
 import type { Database } from '../../src/index.ts'
+import { isDeep } from '../support/seeds.ts'
 
 const merging = { onConflict: 'merge' } as const
 const decisions = ['merge', 'discard-local'] as const
@@ -174,7 +175,7 @@ test('ROOM15 a join that cannot end the conflict is rejected, and the device sta
 })
 
 test('ROOM15 a kill at any moment of giving way loses nothing', async () => {
-  for (let afterMs = 0, isMerged = false; !isMerged; afterMs += 40) {
+  for (let afterMs = 0, isMerged = false; !isMerged; afterMs += isDeep ? 40 : 120) {
     const { cluster, laptop, phone, link, notesOf } = await split('killed')
     void phone.db.cluster.join(link, merging).then(() => {
       isMerged = true
