@@ -113,7 +113,7 @@ export function readersIn<C>(
     isSnapshot: true,
     look: keys => source.entriesOf(keys, readDefaults, undefined),
     readAhead: refuse,
-    lookAt: async () => refuse(),
+    lookAt: refuse,
     assertWritable: refuse,
     requireLevel: refuse,
     write: refuse,

@@ -54,7 +54,7 @@ export class ChangedDocuments {
   private op: CoreOp | undefined
   private change: Change | undefined
 
-  constructor(timeline = () => '') {
+  constructor(timeline: () => string) {
     this.timeline = timeline
   }
 

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
+import { anyOf } from '../../../src/collections/query/any-of.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const sales = collection({
@@ -32,4 +33,13 @@ test('an invalid Date is called so', async () => {
   await expect(list.count({ where: { at: { gte: at } } })).rejects.toThrow('where.at.gte is an invalid Date')
   await expect(list.count({ index: 'byTime', gte: at })).rejects.toThrow('gte is an invalid Date')
   await expect(list.total('n', ['x', at])).rejects.toThrow('at is an invalid Date')
+})
+
+test('anyOf takes no text for a list of its letters', () => {
+  expect(() => anyOf('todo' as never)).toThrow('anyOf takes one array or set of values')
+})
+
+test('after takes no id for a document', async () => {
+  const list = await opened()
+  await expect(list.find({ after: 7 as never })).rejects.toThrow('after takes the last document that is shown, not 7')
 })

@@ -141,3 +141,18 @@ it('an import that another one overtakes is told so, and not to delete what that
   await first
   expect(await db.collections.notes.count()).toBe(count)
 })
+
+it('a text file that has lost the definition of a collection is refused', async () => {
+  const { db } = await open({ notes })
+  await db.collections.notes.insertMany([1, 2].map(id => ({ id, tag: '', text: '' })))
+  const lines = Buffer.concat(await chunksOf(db, 'jsonl'))
+    .toString()
+    .split('\n')
+  const file = new Blob([lines.filter(line => !line.includes('"definition"')).join('\n')])
+  const copy = db.space('copy')
+  await expect(copy.import(file.stream())).rejects.toMatchObject({
+    code: 'CORRUPT',
+    message: expect.stringContaining('the first document of "notes" has no definition'),
+  })
+  expect(await copy.collections.notes.count()).toBe(0)
+})

@@ -3,15 +3,15 @@ import { describe, expect, expectTypeOf, it, vi } from 'vitest'
 import { z } from 'zod'
 import { open as openInNode } from '../../../platform/node/entry.ts'
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
-import type { CollectionDefinitions, DatabaseEvent, Transaction } from '../../../src/api/types.ts'
+import type { CollectionDefinitions, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collection } from '../../../src/collections/define.ts'
-import { decodeCatalog } from '../../../src/collections/format/catalog.ts'
-import { catalogKey, rowsOf } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { EntryReader } from '../../../src/core-ports/entries.ts'
-import { readDefaults } from '../../../src/core-ports/options.ts'
-import { createLivePage } from '../../../src/live/live-page.ts'
+import { sumKeyOf } from '../../../src/collections/totals/shares.ts'
+import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
+import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
+import { onDevice } from './device.ts'
 
 const schema = z.object({ id: z.number(), sku: z.string(), count: z.number() })
 const plain = collection({ schema, key: 'id' })
@@ -23,39 +23,6 @@ const outcome = (call: Promise<unknown>) =>
     () => 'ok',
     (error: { code: string }) => error.code,
   )
-
-/** One peer, on which any number of apps are opened. */
-async function device() {
-  const cluster = simulate('totals')
-  const peer = cluster.peer('a', { historyBytes: 1024 * 1024 })
-  await peer.open()
-  const core = coreOf(peer)
-  const events: DatabaseEvent[] = []
-  const open = <C extends CollectionDefinitions>(collections: C) =>
-    createDatabase<C>(core, undefined, {
-      collections: collectionLayer(collections, event => void events.push(event)),
-      live: createLivePage,
-    })
-  const stored = async () => {
-    const row = new EntryReader(await core.getMany([catalogKey], readDefaults))
-    row.next()
-    return decodeCatalog(row.bytes, row.valueFrom, row.valueTo).collections[0]!
-  }
-  const rowsIn = async (number: number): Promise<number> => {
-    const range = { ...rowsOf(number), reverse: false, keysOnly: true, limit: 1000, continuation: undefined }
-    return (await core.scan({ ...readDefaults, ...range })).entries.count
-  }
-  const pause = (ms = 1000) => new Promise<void>(resolve => cluster.world.after(ms, 'pause', resolve))
-  return { cluster, events, open, stored, rowsIn, pause }
-}
-
-type Device = Awaited<ReturnType<typeof device>>
-
-const onDevice = (title: string, run: (device: Device) => Promise<void>): void =>
-  it(title, async () => {
-    const made = await device()
-    await made.cluster.run(() => run(made))
-  })
 
 it.each([
   [['sku'], 'totals by name'],
@@ -326,4 +293,37 @@ it('counts a sum as one key of a transaction, however many documents change it',
   const lines = Array.from({ length: 4999 }, (_, id) => line(id, 1))
   await db.transaction(tx => Promise.all(lines.map(one => tx.collections.lines.insert(one))))
   expect(await db.collections.lines.count()).toBe(4999)
+})
+
+onDevice('a stored sum that is no integer is reported as damage', async ({ open, stored, putRow }) => {
+  const { lines } = open({ lines: upTo(9) }).collections
+  await lines.insert(line(1, 4))
+  await putRow(sumKeyOf((await stored()).totals![0]!.number, encodeKey('lamp')), encodeValue('4'))
+  expect(await outcome(lines.total('stock', ['lamp']))).toBe('CORRUPT')
+})
+
+it('a merge by an app without the collection waits for a total, and keeps its bounds', async () => {
+  const cluster = simulate('merge')
+  const [room, phone] = [cluster.peer('room'), cluster.peer('phone')]
+  const appOn = <C extends CollectionDefinitions>(core: Core, collections: C) =>
+    createDatabase<C>(core, undefined, { collections: collectionLayer(collections) }).collections
+  for (const peer of [room, phone]) await peer.open()
+  await room.join()
+  const core = coreOf(room)
+  const { lines } = appOn(core, { lines: plain })
+  await cluster.run(lines.insert(line(0, 7)))
+  await cluster.run(appOn(coreOf(phone), { lines: plain }).lines.insertMany([line(1, 3), line(2, 1)]))
+  // This app adds the total to the catalog, and stalls before it has counted a document.
+  const stalled = Object.create(core, { scan: { value: () => new Promise(() => {}) } })
+  await cluster.run(appOn(stalled, { lines: upTo(9) }).lines.get(0))
+  await cluster.advance(1000)
+  const merged = phone.enter({ onConflict: 'merge' })
+  await cluster.advance(5000)
+  expect(await cluster.run(lines.count())).toBe(1)
+
+  const counting = appOn(core, { lines: upTo(9) }).lines
+  await cluster.run(counting.get(0))
+  await cluster.run(merged, 60_000)
+  expect(await cluster.run(lines.find())).toEqual([line(0, 7), line(2, 1)])
+  expect(await cluster.run(counting.total('stock', ['lamp']))).toBe(8)
 })

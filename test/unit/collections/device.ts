@@ -1,0 +1,48 @@
+/** One peer in virtual time, on which a test opens any number of apps. */
+import { it } from 'vitest'
+import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
+import type { CollectionDefinitions, DatabaseEvent } from '../../../src/api/types.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { decodeCatalog } from '../../../src/collections/format/catalog.ts'
+import { catalogKey, rowsOf } from '../../../src/collections/format/layout.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import { EntryReader } from '../../../src/core-ports/entries.ts'
+import { readDefaults } from '../../../src/core-ports/options.ts'
+import type { Core } from '../../../src/core-ports/ports.ts'
+import { createLivePage } from '../../../src/live/live-page.ts'
+
+async function device() {
+  const cluster = simulate('device')
+  const peer = cluster.peer('a', { historyBytes: 1024 * 1024 })
+  await peer.open()
+  const core: Core = coreOf(peer)
+  const events: DatabaseEvent[] = []
+  /** @param replaced Methods of the core, for this app alone. */
+  const open = <C extends CollectionDefinitions>(collections: C, replaced?: Partial<Core>) =>
+    createDatabase<C>(replaced ? Object.create(core, Object.getOwnPropertyDescriptors(replaced)) : core, undefined, {
+      collections: collectionLayer(collections, event => void events.push(event)),
+      live: createLivePage,
+    })
+  const catalog = async () => {
+    const row = new EntryReader(await core.getMany([catalogKey], readDefaults))
+    row.next()
+    return decodeCatalog(row.bytes, row.valueFrom, row.valueTo)
+  }
+  const stored = async () => (await catalog()).collections[0]!
+  const rowsIn = async (number: number): Promise<number> => {
+    const range = { ...rowsOf(number), reverse: false, keysOnly: true, limit: 1000, continuation: undefined }
+    return (await core.scan({ ...readDefaults, ...range })).entries.count
+  }
+  const putRow = (key: Uint8Array, value: Uint8Array) =>
+    core.write({ ops: [{ type: 'put', key, value }], checks: [], idempotencyKey: undefined, timeoutMs: 1000 })
+  const pause = (ms = 1000) => new Promise<void>(resolve => cluster.world.after(ms, 'pause', resolve))
+  return { cluster, core, events, open, catalog, stored, rowsIn, putRow, pause }
+}
+
+export type Device = Awaited<ReturnType<typeof device>>
+
+export const onDevice = (title: string, run: (device: Device) => Promise<void>): void =>
+  it(title, async () => {
+    const made = await device()
+    await made.cluster.run(() => run(made))
+  })
