@@ -6,12 +6,12 @@
 import type { Database, DatabaseEvent, Draft, Live } from '../api/types.ts'
 import { createDatabase } from '../assembly/create-database.ts'
 import { type InContext, inEmptyContext, outsideScope } from '../base/async-context.ts'
-import { databaseClosed, HarmonyError } from '../base/errors.ts'
+import { databaseClosed, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
 import { filled } from '../core-ports/encoding/blobs.ts'
 import { invalid, shown } from '../core-ports/options.ts'
-import { endsWithin } from '../core-ports/pause.ts'
+import { endsWithin, pause } from '../core-ports/pause.ts'
 import type { Backend } from '../core-ports/ports.ts'
 import { hasPassed } from '../core-ports/serial-gaps.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
@@ -69,6 +69,8 @@ export interface DraftsOptions {
 const shownMs = 3_000
 /** `close` gives up sending if no draft is decided in this time. */
 const closingMs = 2_000
+/** Between two attempts to read the watermark of the room. */
+const retryMs = 1_000
 
 interface Commit {
   readonly call: Call
@@ -662,11 +664,29 @@ export class Drafts implements Live<readonly Draft[]>, CallHost, SenderEvents {
     }
     const gone = known.filter(({ id }) => !foundIds.has(id))
     if (gone.length === 0) return
-    const { version, ...watermark } = await this.sender.watermark.last()
+    const { version, ...watermark } = await this.watermarkFor(gone)
     for (const { id, stored, reason } of gone.filter(({ id }) => this.calls.has(id))) {
       const isCommitted = reason === undefined && hasPassed(watermark, (stored as StoredDraft).serial)
       this.onChange({ type: 'removed', id, version: isCommitted ? version : undefined })
     }
+  }
+
+  /** This tab's copy may have slept too, so only the room can say that a sent draft has failed. */
+  private async watermarkFor(gone: readonly Call[]) {
+    const { outbox, core } = this.options
+    const { watermark } = this.sender
+    const [here, attempted] = await Promise.all([watermark.last('here'), outbox.attempted()])
+    const isUnclear = ({ stored, isDecided }: Call): boolean =>
+      !isDecided && stored!.serial <= attempted && !hasPassed(here, stored!.serial)
+    while (gone.some(isUnclear)) {
+      try {
+        return await watermark.last('room')
+      } catch (error) {
+        if (this.isOver || !(isHarmonyError(error, 'NO_QUORUM') || isHarmonyError(error, 'TIMEOUT'))) throw error
+        await pause(core.clock, retryMs)
+      }
+    }
+    return here
   }
 
   /** Does nothing if the draft was refused, and has been dismissed now. */

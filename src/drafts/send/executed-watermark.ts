@@ -112,9 +112,9 @@ export class ExecutedWatermark {
     }
   }
 
-  /** The last draft that this peer has applied, or serial 0. */
-  async last(): Promise<Watermark & { readonly version: string | undefined }> {
-    const entries = await this.core.getMany(this.keys, locally)
+  /** The last draft that this peer has applied or the room has committed, or serial 0. */
+  async last(where: 'here' | 'room'): Promise<Watermark & { readonly version: string | undefined }> {
+    const entries = await this.core.getMany(this.keys, where === 'here' ? locally : readDefaults)
     const found = onlyOf(entries)
     return { ...watermarkIn(entries), version: found && versionOf(found.timestamp()) }
   }
