@@ -53,6 +53,7 @@ const mutators = {
   plan: async (tx: Tx) => tx.collections.items.put({ id: 'plan', steps: await needsIn(tx) }),
   order: (tx: Tx) => tx.collections.orders.insert({}),
   create: (tx: Tx, id: string) => tx.collections.items.insert({ id }),
+  createLower: (tx: Tx, id: string) => tx.collections.items.insert({ id: id.toLowerCase() }),
   async drop(tx: Tx, id: string) {
     if ((await tx.collections.items.get(id))?.count !== 0) throw Object.assign(new Error('in use'), { code: 'REFUSED' })
     await tx.collections.items.delete(id)
@@ -60,7 +61,7 @@ const mutators = {
   choose: (tx: Tx, { id }: { id: string }) => tx.put(['chosen'], id),
 }
 type Args = Record<'shop' | 'nest' | 'plan' | 'order', undefined> &
-  Record<'create' | 'createOnHost' | 'drop', string> & { choose: { id: string } }
+  Record<'create' | 'createLower' | 'createOnHost' | 'drop', string> & { choose: { id: string } }
 type App = Database<typeof collections, Args>
 type Kind = 'peer' | 'member' | 'guest'
 
@@ -737,4 +738,15 @@ describe('a late token', () => {
       expect(await outcome).toBe(expected)
       expect((await stored.find()).map(({ id }) => id)).toEqual(expected === 'ok' ? ['earlier', 'new'] : ['earlier'])
     })
+})
+
+storiesOf('guest')('D24 an edit depends on a mutator that computes its id', async ({ open, sleep, stored }) => {
+  const { db, items, send } = await open()
+  db.mutate.createLower('A')
+  db.draft.items.update('a', { name: 'mine' })
+  await sleep()
+  expect(items.current).toMatchObject([{ id: 'a', name: 'mine' }])
+  await stored.insert({ id: 'a', name: 'theirs' })
+  expect(await send()).toEqual(['EXISTS', 'ABSENT'])
+  expect(await stored.get('a')).toMatchObject({ name: 'theirs' })
 })

@@ -1,9 +1,11 @@
 /** What a guest's screen keeps, and shows of its drafts, while its line and its rights change. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Live, LiveState, Transaction } from '../../src/api/types.ts'
+import { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
@@ -343,3 +345,18 @@ it.each([{}, { where: { project: 'work' } }, { where: { project: 'home' }, order
     expect(ids(sorted)).toEqual([1])
   },
 )
+
+it('a result that reads a new key in each run is shown after its snapshot has expired', async () => {
+  const { db, shown, pass, errors } = await board({ count: 40 })
+  const { core } = db as unknown as { readonly core: GuestCore }
+  let runs = 0
+  const live = db.live(['moving'], state => {
+    // The first run is the prefetch.
+    if (++runs === 2) vi.spyOn(core, 'getMany').mockRejectedValueOnce(new HarmonyError('SNAPSHOT_TOO_OLD', 'expired'))
+    return state.collections.tasks.get(runs)
+  })
+  shown(live)
+  await pass(3000)
+  expect(runs).toBeGreaterThan(2)
+  expect([live.current?.id, errors]).toEqual([runs, []])
+})

@@ -1,9 +1,11 @@
 /** The SEAL rules: a new link for a room, and the removal of a device that is off. */
 
-import { describe, expect, test } from 'vitest'
-import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { coreOf, insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
+import { HarmonyError } from '../../src/base/errors.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
+import { joinOnOpen } from '../../src/database/joins.ts'
 import { isDeep } from '../support/seeds.ts'
 import { via, witnessWorld } from './witness-world.ts'
 
@@ -250,4 +252,100 @@ test('on a slow line, move resolves once the witness has the new room', async ()
   laptop.db.cluster.subscribe(({ transfers }) => totals.add(transfers?.up && Math.floor(transfers.up.total / 1e5)))
   await run(laptop.db.cluster.move())
   expect([laptop.db.cluster.status().witness, ...totals]).toEqual(['ok', undefined, 6])
+})
+
+test('a move that a restart has interrupted waits for its witness', async () => {
+  const { laptop, run, ...w } = await witnessWorld('resumed')
+  w.cluster.isolate('laptop')
+  w.witness.crash()
+  laptop.db.cluster.move().catch(() => {})
+  while (laptop.filesWith('sealing').length === 0) await w.cluster.advance(0.1)
+  laptop.crash('kept')
+  await laptop.open()
+  await w.cluster.advance(15_000)
+  w.cluster.heal()
+  await w.restart()
+  await w.cluster.advance(30_000)
+  const link = await run(laptop.db.cluster.share())
+  expect(link).not.toBe(w.link)
+  const { db } = await w.open('tablet')
+  await run(db.cluster.join(link))
+  expect(await run(db.get('note'))).toBe('milk')
+})
+
+test('a device with later commits that opens with the new link keeps them, and reports it', async () => {
+  const { laptop, run, ...w } = await witnessWorld('opened', { witness: false })
+  const tablet = await w.join('tablet')
+  tablet.db.cluster.partition(true)
+  const link = await run(tablet.db.cluster.move({ force: true }))
+  await run(laptop.db.put('later', 1))
+  await run(joinOnOpen(coreOf(laptop), { link }, true))
+  await w.cluster.advance(2000)
+  expect(w.errors).toContainEqual({
+    device: 'laptop',
+    code: 'ROOM_CONFLICT',
+    message: expect.stringContaining('may lack'),
+  })
+  expect([await run(keysOf(laptop)), await run(keysOf(tablet))]).toEqual([['later', 'note'], ['note']])
+})
+
+test('a device that cannot store the new link keeps its data, and follows at the next call', async () => {
+  const { laptop, run, ...w } = await witnessWorld('unstored')
+  const tablet = await w.join('tablet')
+  const link = await run(laptop.db.cluster.move())
+  await run(laptop.db.put('new', 1))
+  await w.cluster.advance(5000)
+  const error = new HarmonyError('QUOTA', 'the disk is full')
+  vi.spyOn(w.cluster.world.process('tablet').directory, 'openLog').mockImplementationOnce((_, done) =>
+    done({ ok: false, error }),
+  )
+  await expect(run(tablet.db.cluster.join(link))).rejects.toMatchObject({ code: 'QUOTA' })
+  expect(await run(keysOf(tablet))).toEqual(['note'])
+  await run(tablet.db.cluster.join(link))
+  expect(await run(keysOf(tablet))).toEqual(['new', 'note'])
+})
+
+describe('the removal of devices that are off', () => {
+  async function withLost(names: readonly string[]) {
+    const w = await witnessWorld('removals')
+    const lost: SimulatedPeer[] = []
+    for (const name of names) lost.push(await w.join(name))
+    await w.cluster.advance(500)
+    const ids = lost.map(({ db }) => db.cluster.status().self)
+    for (const peer of lost) peer.crash()
+    return { ...w, lost, remove: () => w.run(Promise.all(ids.map(id => w.laptop.db.cluster.remove(id)))) }
+  }
+
+  test('holds for all that are removed at once', async () => {
+    const w = await withLost(['phone', 'tablet', 'watch'])
+    await w.remove()
+    for (const peer of w.lost) {
+      await peer.open()
+      await w.until(peer, { health: 'left' })
+    }
+  })
+
+  test('holds on a full witness', async () => {
+    const w = await withLost(['phone'])
+    await w.run(w.laptop.db.put('photo', randomBytes(w.cluster.world.random('photo'), 150_000)))
+    await w.restart(undefined, { roomBytesMax: 100_000 })
+    await w.cluster.advance(10_000)
+    await expect(w.run(w.laptop.db.put('more', 1))).rejects.toMatchObject({ code: 'QUOTA' })
+    await w.remove()
+    const phone = w.lost[0]!
+    await phone.open()
+    await w.until(phone, { health: 'left' })
+    expect(await w.run(keysOf(phone))).toEqual(['note'])
+  })
+
+  test('is reported if the witness does not record it', async () => {
+    const w = await withLost(['phone'])
+    const server = insideOf(w.laptop)!.witness.server!
+    const send = server.send.bind(server)
+    server.send = request => (request.type === 'dismiss' ? undefined : send(request))
+    await w.remove()
+    expect(w.errors).toMatchObject([
+      { device: 'laptop', code: 'VERSION_MISMATCH', message: expect.stringContaining('cluster.move') },
+    ])
+  })
 })

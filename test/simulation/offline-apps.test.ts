@@ -1,8 +1,10 @@
 /** Apps with `offline: true`: `db.draft` (D10, D11, D13), and reads without a quorum (D12). */
-import { expect, test } from 'vitest'
+
+import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
+import { HarmonyError } from '../../src/base/errors.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
 import { collection, type Database, type DatabaseEvent, type Draft, joinOnOpen } from '../../src/index.ts'
 
@@ -206,4 +208,21 @@ test('D12 a new device reads and writes before it has met its room', async () =>
   expect(await cluster.run(db.collections.notes.find())).toEqual([])
   expect(await cluster.run(db.get('k'))).toBeUndefined()
   expect(cluster.nowMs - startMs).toBeLessThan(100)
+})
+
+test('D12 a read that is refused at once for lack of a quorum is answered locally', async () => {
+  const cluster = simulate('refused read')
+  const peer = cluster.peer('laptop', app)
+  const db = await peer.open()
+  await cluster.run(db.put('a', 1))
+  const read = vi.spyOn(coreOf(peer), 'getMany')
+  const refusedWith = (code: HarmonyError['code']) => {
+    read.mockImplementationOnce(() => {
+      throw new HarmonyError(code, 'refused')
+    })
+    return cluster.run(db.getMany(['a', 'b']))
+  }
+  expect(await refusedWith('NO_QUORUM')).toEqual([1, undefined])
+  expect(read.mock.lastCall![1]).toMatchObject({ consistency: 'local' })
+  await expect(refusedWith('CORRUPT')).rejects.toMatchObject({ code: 'CORRUPT' })
 })

@@ -1,10 +1,16 @@
 /** Rooms by link: the INVITE rules of `peer-core/room.ts`. */
-import { expect, test } from 'vitest'
+
+import { expect, test, vi } from 'vitest'
 import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
-import type { Mutator } from '../../src/api/types.ts'
+import type { DatabaseEvent, Mutator } from '../../src/api/types.ts'
+import { ByteWriter } from '../../src/base/byte-codec.ts'
+import { crc32c } from '../../src/base/checksum.ts'
+import { HarmonyError } from '../../src/base/errors.ts'
+import { randomBytes } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
+import { LinkFile } from '../../src/peer-core/link-file.ts'
 
 const via = 'wss://app.example/signal'
 
@@ -197,3 +203,95 @@ test.each(['the same link', 'the link of a move'])(
     expect(await cluster.run(db.cluster.share())).toBe(next)
   },
 )
+
+test('a diagnosis warns of signalling that is down while the room works', async () => {
+  const { cluster, laptop } = await shared('outage')
+  cluster.world.network.signaling.setDown(true)
+  await cluster.advance(5000)
+  const { ok, checks } = await cluster.run(laptop.db.cluster.diagnose())
+  expect(ok).toBe(true)
+  expect(checks).toContainEqual(
+    expect.objectContaining({ result: 'warning', message: expect.stringContaining('signalling is down') }),
+  )
+})
+
+test('the data of a room with other members start no second room before a leave', async () => {
+  const cluster = simulate('second room')
+  const [, peer] = (await cluster.peers(2)) as [SimulatedPeer, SimulatedPeer]
+  await cluster.run(peer.db.put('note', 'milk'))
+  await cluster.advance(2000)
+  peer.crash('kept')
+  const db = await peer.open()
+  await expect(cluster.run(db.cluster.share({ via }))).rejects.toThrow('cannot start another one')
+  await cluster.run(db.cluster.leave())
+  const link = await cluster.run(db.cluster.share({ via }))
+  expect([db.cluster.status().room, await cluster.run(db.get('note'))]).toEqual([decodeLink(link).room, 'milk'])
+})
+
+test('a share whose link cannot be stored leaves its room, and can be repeated', async () => {
+  const cluster = simulate('no link')
+  const laptop = cluster.peer('laptop')
+  const db = await laptop.open()
+  await cluster.run(db.put('note', 'milk'))
+  const error = new HarmonyError('QUOTA', 'the disk is full')
+  vi.spyOn(cluster.world.process('laptop').directory, 'openLog').mockImplementationOnce((_, done) =>
+    done({ ok: false, error }),
+  )
+  await expect(cluster.run(db.cluster.share({ via }))).rejects.toMatchObject({ code: 'QUOTA' })
+  expect(db.cluster.status().room).toBeUndefined()
+  const link = await cluster.run(db.cluster.share({ via }))
+  laptop.crash()
+  await laptop.open()
+  expect([await cluster.run(laptop.db.cluster.share()), await cluster.run(laptop.db.get('note'))]).toEqual([
+    link,
+    'milk',
+  ])
+})
+
+test('a remembered option that this version lacks is reported, and the data open', async () => {
+  const events: DatabaseEvent[] = []
+  const { cluster, laptop, link } = await shared('newer option', { onEvent: event => events.push(event) })
+  const remembered = { link, future: true }
+  await cluster.run(new LinkFile(cluster.world.process('laptop').directory).save(remembered))
+  laptop.crash()
+  const db = await laptop.open()
+  expect(await cluster.run(db.get('note'))).toBe('milk')
+  expect(events.filter(({ type }) => type === 'error')).toMatchObject([
+    { error: { message: expect.stringContaining('future') } },
+  ])
+})
+
+test('a link file of a newer format fails the opening, and is kept', async () => {
+  const cluster = simulate('newer format')
+  const laptop = cluster.peer('laptop')
+  await laptop.open()
+  const head = new ByteWriter().u8(2).text('future').finish()
+  await cluster.run(
+    new Promise(resolve =>
+      cluster.world.process('laptop').directory.openLog('link', opened => {
+        if (!opened.ok) throw opened.error
+        opened.value.append(new ByteWriter().u32(head.length).u32(crc32c(head)).raw(head).finish())
+        opened.value.sync(resolve)
+      }),
+    ),
+  )
+  laptop.crash()
+  await expect(laptop.open()).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
+  expect(laptop.filesWith('future')).toEqual(['link'])
+})
+
+test('a leave aborts a join that goes on after a restart', async () => {
+  const { cluster, laptop, phone, link } = await shared('left amid')
+  await cluster.run(laptop.db.put('photo', randomBytes(cluster.world.random('photo'), 200_000)))
+  cluster.shape('phone', { bytesPerMs: 30 })
+  phone.db.cluster.join(link).catch(() => {})
+  await cluster.advance(3000)
+  phone.crash('kept')
+  const db = await phone.open()
+  await cluster.advance(2000)
+  const joining = db.cluster.join(link).catch(error => error)
+  await cluster.advance(500)
+  await cluster.run(db.cluster.leave())
+  expect(await cluster.run(joining)).toMatchObject({ code: 'ABORTED' })
+  expect([db.cluster.status().room, phone.filesWith(link)]).toEqual([undefined, []])
+})

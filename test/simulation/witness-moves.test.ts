@@ -250,3 +250,35 @@ test('case 5: the log stays when the last device leaves', async () => {
   const phone = await w.join('phone')
   expect(await w.run(phone.db.get('note'))).toBe('milk')
 })
+
+test('a diagnosis names a witness that has lost its log', async () => {
+  const { laptop, run, ...w } = await witnessWorld('diagnosed')
+  await w.restart(() => w.witness.process.disk.wipe())
+  await w.until(laptop, { witness: 'lost' })
+  const { ok, checks } = await run(laptop.db.cluster.diagnose())
+  expect(ok).toBe(false)
+  expect(checks).toContainEqual(
+    expect.objectContaining({ result: 'failed', message: 'the status of the witness is "lost"' }),
+  )
+})
+
+test('setWitness times out while the witness is down, and the room goes on trying', async () => {
+  const { laptop, run, ...w } = await witnessWorld('down', { witness: false })
+  w.witness.crash()
+  await expect(run(laptop.db.cluster.setWitness(true))).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message: expect.stringContaining('goes on trying'),
+  })
+  await w.restart()
+  await w.ready(laptop)
+})
+
+test('setWitness is aborted by a call that removes the witness', async () => {
+  const { laptop, run, ...w } = await witnessWorld('second thought', { witness: false })
+  w.witness.crash()
+  const adding = laptop.db.cluster.setWitness(true).catch(error => error)
+  while (laptop.db.cluster.status().witness === undefined) await w.cluster.advance(10)
+  await run(laptop.db.cluster.setWitness(false))
+  expect(await run(adding)).toMatchObject({ code: 'ABORTED' })
+  await run(laptop.db.put('still', 1))
+})

@@ -1,8 +1,12 @@
-import { expect, it } from 'vitest'
+/** The steps of a prepared transaction across spaces, when one of them fails or is late. */
+
+import { expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { clusterId, groupId, timestamp } from '../../../src/base/ids.ts'
+import type { WriteResult } from '../../../src/cluster/clients/writes.ts'
 import type { Spaces } from '../../../src/cluster/spaces/spaces.ts'
 import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from '../../../src/peer-core/held-spaces.ts'
+import { versionOf } from '../../../src/raft-group/versioned.ts'
 
 const part = { space: undefined, ops: [], checks: [], ranges: [] }
 const cluster = () => clusterId('1'.repeat(32))
@@ -62,4 +66,52 @@ it('all steps of a decision share its time limit', async () => {
   const deciding = decideAcrossIn(host, { id: 'x', commit: true, timeoutMs: 1000 })
   await expect(deciding).rejects.toMatchObject({ code: 'CONFLICT' })
   expect(limits).toEqual([1000, 700, 400])
+})
+
+/** Each attempt to commit has this outcome in another space. The home gives `answers` in order. */
+function hostWith(attempt: object, answers: WriteResult[]) {
+  let nowMs = 0
+  const parts = { id: '7'.repeat(32), others: [groupId(1)], keys: 1 }
+  const prepared = { sinceMs: 0, write: { phase: { type: 'prepare', id: 'x', holdMs: 1000, parts } } }
+  const answering = (answer: () => unknown) =>
+    vi.fn((_: unknown, _timeoutMs: number, done: (answer: unknown) => void) => done(answer()))
+  const [decide, dropPart] = [answering(() => answers.shift()), vi.fn()]
+  const after = (ms: number, run: () => void): void => {
+    nowMs += ms
+    run()
+  }
+  const host = {
+    clients: { held: answering(() => prepared), write: decide },
+    spaces: { cluster, settlement: { commit: answering(() => ({ outcome: attempt })) }, writeIn: dropPart },
+    clock: { now: () => nowMs, after },
+  } as unknown as HeldSpacesHost
+  return { host, decide, dropPart }
+}
+
+it('a commit whose part another client has committed returns that version', async () => {
+  const at = timestamp(5)
+  const { host, decide } = hostWith({ type: 'unknown' }, [
+    { error: new HarmonyError('CONFLICT', 'it was committed') },
+    { outcome: { type: 'committed', at } },
+  ])
+  expect(await decideAcrossIn(host, { id: 'x', commit: true, timeoutMs: 1000 })).toEqual({ version: versionOf(at) })
+  expect(decide.mock.calls.map(([request]) => request)).toMatchObject([
+    { phase: { decision: 'rolledBack' } },
+    { phase: { decision: 'committed' } },
+  ])
+})
+
+it.each(['NO_QUORUM', 'CONFLICT'] as const)('a rollback that fails with %s drops no part', async code => {
+  const { host, dropPart } = hostWith({}, [{ error: new HarmonyError(code, 'refused') }])
+  await expect(decideAcrossIn(host, { id: 'x', commit: false, timeoutMs: 1000 })).rejects.toMatchObject({ code })
+  expect(dropPart).not.toHaveBeenCalled()
+})
+
+it('a commit in spaces that stay busy times out, and leaves the transaction prepared', async () => {
+  const { host, decide, dropPart } = hostWith({ type: 'held', by: 'y' }, [])
+  await expect(decideAcrossIn(host, { id: 'x', commit: true, timeoutMs: 90 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    retryable: true,
+  })
+  expect([host.clock.now(), decide.mock.calls, dropPart.mock.calls]).toEqual([90, [], []])
 })

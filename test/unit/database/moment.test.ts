@@ -1,3 +1,4 @@
+/** One state of several spaces, when an attempt to take it fails. */
 import { expect, it } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { groupId } from '../../../src/base/ids.ts'
@@ -27,4 +28,47 @@ it('a state that arrives after the moment has failed is released', async () => {
   arrive({ name: 'late', version: '1' })
   await new Promise(resolve => setTimeout(resolve, 0))
   expect(released).toEqual(['late'])
+})
+
+/** Each attempt takes 400 ms, and a space is created during the first `disturbed` of them. */
+function hostWith(disturbed: number) {
+  let attempts = 0
+  const held = new Set<string>()
+  const host = {
+    clock: { now: () => attempts * 400 },
+    spaces: {
+      names: (_: number, done: (names: readonly Uint8Array[]) => void) =>
+        done(Array.from({ length: Math.min(attempts, disturbed) }, (_, n) => Uint8Array.of(n))),
+      settlement: {
+        freeze(_home: unknown, moment: Moment, _timeoutMs: number, done: (isDone: boolean) => void) {
+          attempts++
+          moment.look(groupId(0), done)
+        },
+      },
+    },
+    async snapshot() {
+      const name = `attempt ${attempts}`
+      held.add(name)
+      return { name, version: '1' }
+    },
+    release: (_: unknown, name: string) => held.delete(name),
+  } as unknown as MomentHost
+  return { host, held }
+}
+
+it('a moment is taken again if a space was created meanwhile', async () => {
+  const { host, held } = hostWith(1)
+  expect(await takeMoment(host, [], 1000)).toMatchObject([{ state: { name: 'attempt 2' } }])
+  expect([...held]).toEqual(['attempt 2'])
+})
+
+it('a moment that is always disturbed times out, and retains no state', async () => {
+  const { host, held } = hostWith(10)
+  await expect(takeMoment(host, [], 1000)).rejects.toMatchObject({ code: 'TIMEOUT', retryable: true })
+  expect([...held]).toEqual([])
+})
+
+it('a moment fails with the error of its snapshot', async () => {
+  const error = new HarmonyError('CORRUPT', 'a page is damaged')
+  await expect(takeMoment({ ...hostWith(0).host, snapshot: () => Promise.reject(error) }, [], 1000)).rejects.toBe(error)
 })

@@ -150,3 +150,14 @@ describe('OUT8: defaults in an outbox', () => {
     expect((await plain.drafts())[0]?.defaults?.bytes.join()).not.toContain('7,7,7,7,7')
   })
 })
+
+it('a mutator can go on after a write whose default cannot be stored', async () => {
+  const schema = z.object({ id: z.number(), mark: z.unknown().default(() => Symbol('mark')) })
+  const marks = collection({ schema, key: 'id' })
+  const add = (tx: Transaction<{ marks: typeof marks }>) =>
+    tx.collections.marks.insert({ id: 1 }).catch(error => tx.put('failure', error.code))
+  const { db, connect } = await (await offlineDevice({ marks }, { add }))()
+  connect()
+  await db.mutate.add().committed
+  expect([await db.get('failure'), await db.collections.marks.find()]).toEqual(['INVALID_VALUE', []])
+})

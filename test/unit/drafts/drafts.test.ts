@@ -1,20 +1,24 @@
 /** `db.mutate` and `db.drafts` of a database in memory, in this process. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { open } from '../../../platform/node/entry.ts'
 import { nodeRandom } from '../../../platform/node/host.ts'
 import type { Draft, Mutator, Mutators } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import { collection } from '../../../src/collections/define.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import type { DatabaseDrafts } from '../../../src/database/core-database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { encodeArgument } from '../../../src/drafts/record/arguments.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
+import { offlineDevice } from './device.ts'
 import { openHall } from './typed-hall.ts'
 
 const put: Mutator<{ key: string; value: unknown }> = async (tx, { key, value }) => {
@@ -283,4 +287,32 @@ describe('db.mutate', () => {
     expect(() => db.drafts).toThrow('pass offline: true')
     await db.close()
   })
+})
+
+it('a waiting draft cannot be dismissed, and is still sent', async () => {
+  const { db, connect } = await (await offlineDevice({}, { put }))()
+  const draft = db.mutate.put({ key: 'a', value: 1 })
+  await draft.kept
+  await expect(draft.dismiss()).rejects.toMatchObject({
+    code: 'VALIDATION',
+    message: expect.stringContaining('withdraw()'),
+  })
+  connect()
+  await draft.committed
+  expect(await db.get('a')).toBe(1)
+})
+
+it('a stored draft with an invalid argument is refused, and the rest of its batch is committed', async () => {
+  const start = await offlineDevice({ notes: collection({ schema: z.object({ id: z.number() }), key: 'id' }) }, {})
+  const before = await start()
+  await before.db.draft.notes.insert({ id: 1 }).kept
+  await before.outbox.add({ id: 'bad', mutator: 'draft.notes.delete', args: encodeArgument({ id: {} }) })
+  await before.db.close()
+  const { db, connect } = await start()
+  const last = db.draft.notes.insert({ id: 2 })
+  await last.kept
+  connect()
+  await last.committed
+  expect(db.drafts.current).toMatchObject([{ id: 'bad', state: 'refused' }])
+  expect(await db.collections.notes.find()).toEqual([{ id: 1 }, { id: 2 }])
 })

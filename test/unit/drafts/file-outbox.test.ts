@@ -1,6 +1,8 @@
 /** An outbox in a file: rules OUT1 to OUT3, damage, and disks that fail. */
+
 import { describe, expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
@@ -120,4 +122,19 @@ describe('records of an outbox', () => {
       expect(serials(damaged, offset)).toEqual([1, 2, 3, 4, 5].filter(serial => serial !== hit))
     }
   })
+})
+
+it('an outbox with a record of a newer version is refused, and keeps its length', async () => {
+  const directory = createMemoryDirectory()
+  await (await open(directory)).close()
+  const log = logOf(directory)
+  const record = Buffer.from(encodeRecord({ type: 'removal', serial: 1 }, log.end))
+  const typeAt = 16
+  record[typeAt] = 200
+  record.writeUInt32LE(crc32c(Buffer.concat([record.subarray(0, 4), record.subarray(8)])), 4)
+  log.append(record)
+  const { end } = log
+  await new Promise(resolve => log.close(resolve))
+  await expect(open(directory)).rejects.toMatchObject({ code: 'VERSION_MISMATCH' })
+  expect(logOf(directory).end).toBe(end)
 })

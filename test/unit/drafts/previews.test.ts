@@ -183,3 +183,16 @@ it('D5 a commit is not shown under a slow preview of the state before it', async
   await db.collections.rows.insert({ id: 1, group: 0, rank: 1 })
   expect((await all).map(({ rank }) => rank)).toEqual([0, 1, 2])
 })
+
+it('a mutator that reads for update is previewed, and locks nothing meanwhile', async () => {
+  const raise = async (tx: Transaction) => tx.put('n', ((await tx.get<number>('n', { forUpdate: true })) ?? 0) + 1)
+  const { db, connect } = await (await offlineDevice({}, { raise }))()
+  const live = db.live(['n'], state => state.get('n'))
+  const draft = db.mutate.raise()
+  await shownBy(live, n => n === 1)
+  await db.transaction(raise)
+  await shownBy(live, n => n === 2)
+  connect()
+  await draft.committed
+  expect(await db.get('n')).toBe(2)
+})

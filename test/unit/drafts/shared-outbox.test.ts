@@ -1,5 +1,5 @@
 /** Several tabs with one outbox, as users see them: which tab sends, and what the others hear. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { nodeRandom } from '../../../platform/node/host.ts'
 import type { Database, DatabaseEvent, Mutators, Transaction } from '../../../src/api/types.ts'
@@ -59,15 +59,20 @@ async function profile(core = new MemoryCore()) {
     tabs.add(own)
     return own
   }
-  return async <M>(mutators: Mutators<M>, { key, onEvent }: Tab = {}): Promise<Database<object, M>> => {
+  return async <M>(
+    mutators: Mutators<M>,
+    { key, onEvent, wrap = own => own }: Tab = {},
+  ): Promise<Database<object, M>> => {
     const db = createDatabase<object, M>(core)
-    const outbox = key === undefined ? outboxOfTab() : new EncryptedOutbox(outboxOfTab(), key)
+    const plain = wrap(outboxOfTab())
+    const outbox = key === undefined ? plain : new EncryptedOutbox(plain, key)
     await openDrafts(db, { core, outbox, mutators, random: nodeRandom, onEvent })
     return db
   }
 }
 
 interface Tab {
+  readonly wrap?: (outbox: Outbox) => Outbox
   readonly key?: Encryption | undefined
   readonly onEvent?: (event: DatabaseEvent) => void
 }
@@ -154,4 +159,82 @@ describe('tabs with one outbox', () => {
     await b.drafts.current![0]!.dismiss()
     expect(a.drafts.current).toEqual([])
   })
+})
+
+describe('a tab that has slept', () => {
+  const mutators = {
+    put: (tx: Transaction, key: string) => tx.put(key, 1),
+    refuse: () => Promise.reject(new Error('no')),
+  }
+
+  /** The sleeper hears nothing, and never gets the outbox lock. */
+  async function tabs() {
+    const tab = await profile()
+    let own: Outbox
+    const wrap = (outbox: Outbox) => (own = { ...outbox, exclusively: () => new Promise(() => {}) })
+    const sleeper = await tab(mutators, { wrap })
+    return { sleeper, openOther: () => tab(mutators), wake: () => own.onChange({ type: 'missed' }) }
+  }
+
+  it('learns which drafts were committed, refused and added meanwhile', async () => {
+    const { sleeper, openOther, wake } = await tabs()
+    const [refused, done] = [sleeper.mutate.refuse(), sleeper.mutate.put('a')]
+    await done.kept
+    const other = await openOther()
+    const added = other.mutate.refuse()
+    await expect(added.committed).rejects.toThrow('no')
+    expect([refused.state, done.state]).toEqual(['kept', 'kept'])
+    wake()
+    expect(await done.committed).toMatchObject({ version: (await other.getEntry('a'))!.version })
+    expect(sleeper.drafts.current).toMatchObject([refused, added].map(({ id }) => ({ id, state: 'refused' })))
+
+    for (const draft of other.drafts.current!) await draft.dismiss()
+    wake()
+    await expect.poll(() => sleeper.drafts.current).toEqual([])
+    expect(refused.state).toBe('refused')
+  })
+
+  it('does not take a draft that was refused and dismissed for committed', async () => {
+    const { sleeper, openOther, wake } = await tabs()
+    const draft = sleeper.mutate.refuse()
+    await draft.kept
+    const [found] = (await openOther()).drafts.current!
+    await found!.committed.catch(found!.dismiss)
+    wake()
+    await expect(draft.committed).rejects.toMatchObject({ code: 'REFUSED' })
+    expect(sleeper.drafts.current).toEqual([])
+  })
+})
+
+it('a tab lists a draft that is added while it reads the outbox for the first time', async () => {
+  const tab = await profile()
+  const mutators = { wait: () => new Promise<void>(() => {}) }
+  const first = await tab(mutators)
+  const wrap = (outbox: Outbox) =>
+    Object.assign(outbox, {
+      drafts: vi.fn(outbox.drafts).mockImplementationOnce(() => first.mutate.wait().kept.then(() => [])),
+    })
+  const second = await tab(mutators, { wrap })
+  expect(second.drafts.current).toMatchObject([{ id: first.drafts.current![0]!.id }])
+})
+
+it.each([undefined, fixedKey(1)])('a slow sender is reported only once it stops answering pings: %#', async key => {
+  const tab = await profile()
+  const { late, restore } = holdTimers(15_000)
+  onTestFinished(restore)
+  let isAlive = true
+  const wrap = (outbox: Outbox): Outbox => ({
+    ...outbox,
+    exclusively: () => new Promise(() => {}),
+    isHolderAlive: async () => isAlive,
+  })
+  const events: DatabaseEvent[] = []
+  const db = await tab({ first: () => {} }, { key, wrap, onEvent: event => events.push(event) })
+  await db.mutate.first().kept
+  for (isAlive of [true, true, true, false, false]) {
+    expect(events).toEqual([])
+    late.shift()!()
+    await new Promise(resolve => setImmediate(resolve))
+  }
+  expect(events).toMatchObject([{ type: 'error', error: { code: 'TIMEOUT' } }])
 })
