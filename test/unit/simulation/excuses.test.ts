@@ -68,7 +68,7 @@ it('an event cannot grant the excuse of another', () => {
 })
 
 /** One edit in a room that is full, and is then rolled back. */
-function verdictOn(outcome: Outcome, room: Values, events = ['room-limit', 'room-replaced']) {
+function historyOf(outcome: Outcome, room: Values, events = ['room-limit', 'room-replaced']) {
   const history = Object.assign(new History(), { events: new Set(events) })
   history.edits.push({
     ...{ number: 1, text: 'put a', device: 'ada', user: undefined, queue: 'ada', aim: undefined, release: [] },
@@ -77,8 +77,20 @@ function verdictOn(outcome: Outcome, room: Values, events = ['room-limit', 'room
   })
   history.losses.push({ fromMs: 0, atMs: 5, untilMs: 5 })
   history.end = { room, items: [], stocked: [], screens: [], jobRuns: {} }
-  return judge(history)
+  return history
 }
+
+const verdictOn = (...args: Parameters<typeof historyOf>) => judge(historyOf(...args))
+
+it('the update of a note does not inherit the excuse of its insert', () => {
+  const history = historyOf({ type: 'committed', atMs: 2 }, { 'a.title': 1 }, ['weeks-pass'])
+  const insert = history.edits[0]!
+  insert.excuses.add('forgotten answer')
+  const outcome = { type: 'refused', code: 'COMMIT_UNKNOWN', reason: '', hasArguments: true, atMs: 51 } as const
+  const later = { number: 2, text: 'update of title in n1', madeMs: 50, exposedMs: 50, keptMs: 50 }
+  history.edits.push({ ...insert, ...later, writes: { 'a.title': 2 }, outcome, excuses: new Set() })
+  expect(judge(history).violations).toEqual([expect.stringContaining('nothing explains edit 2')])
+})
 
 it('a refusal needs the code and an event of its excuse, also during a loss', () => {
   const refused = (code: string): Outcome => ({ type: 'refused', code, reason: '', hasArguments: true, atMs: 2 })

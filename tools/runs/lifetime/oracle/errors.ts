@@ -55,8 +55,8 @@ export class ErrorJudge {
     // The base for a migration may be missing.
     if (edit.keptMs === undefined && edit.outcome?.type === 'refused' && code === 'VALIDATION') yield 'unkept draft'
     const creator = this.creatorOf(edit)
-    // A draft shares the doubt about its creator.
-    const isOwn = creator?.device === edit.device
+    // A draft shares the doubt about its creator. The update of a note has only its own.
+    const isOwn = creator?.device === edit.device && (edit.aim !== undefined || edit.text.startsWith('delete'))
     if (isOwn && code === 'COMMIT_UNKNOWN') yield* creator.excuses
     const isAtRisk = this.standing.mayBeLost(edit) || (isOwn && this.standing.mayBeLost(creator))
     if (isAtRisk || (isOwn && this.waitsAgain(creator, edit))) yield 'restored draft'
