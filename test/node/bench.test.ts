@@ -155,7 +155,10 @@ test.runIf(process.platform === 'linux' && process.env.DEEP === '1')('host: a ce
   const { status, out, err } = await bench('host', '--json', ...fewRooms, ...chosen)
   expect(status, err).toBe(0)
   const values = Object.fromEntries(parsed(out).map(line => [line.case, line.value]))
-  expect(values).toMatchObject({ timers: 100, 'backup-idle': 0, kill: expect.any(Number) })
+  expect(values).toMatchObject({ timers: 100, kill: expect.any(Number) })
+  // None of the 33 idle rooms makes a request. The host makes three to see that it still owns the
+  // backup: after its last upload, and every 30 seconds, when it also renews its claim.
+  expect(values['backup-idle']).toBeLessThan(10)
 })
 
 /** A cut link times out after four seconds, and reconnecting takes a few more. */
