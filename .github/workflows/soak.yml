@@ -21,17 +21,20 @@ jobs:
           - { node: 20, options: --part deep --shard 3/3 --percent 10 }
           - { node: 22, options: --part node22 }
           - { node: 24, options: --part node24 }
+          # The image of Node 20 cannot install these two, and skips their cases.
+          - { node: 22, options: --part deep --file node/runtimes }
+          - { node: 24, options: --part deep --file node/runtimes }
     runs-on: ubuntu-latest
     container:
       image: node:${{ matrix.node }}-bookworm
       # As in ci.yml. The tests of routers also make network namespaces, which takes privileges.
       options: --init --shm-size=2g --privileged
-    timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - name: npm run soak -- ${{ matrix.options }}
+        timeout-minutes: 340
         run: |
           export HOME=/root
           chown -R root:root .

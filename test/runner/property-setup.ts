@@ -5,9 +5,11 @@
 import { relative } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach } from 'vitest'
-import { firstSeed, forgetSeedInUse, isDeep, seedInUse } from '../support/seeds.ts'
+import { firstSeed, forgetSeedInUse, seedInUse } from '../support/seeds.ts'
 
 fc.configureGlobal({ seed: firstSeed })
+
+const depth = ['DEEP', 'DEEP_PERCENT'].filter(name => name in process.env).map(name => `${name}=${process.env[name]} `)
 
 beforeEach(forgetSeedInUse)
 
@@ -18,7 +20,7 @@ afterEach(({ task }) => {
     const seed = named === null ? seedInUse() : named[1]
     if (seed === undefined) continue
     const file = relative(process.cwd(), task.file.filepath)
-    const command = `${isDeep ? 'DEEP=1 ' : ''}SEED=${seed} npx vitest run ${file}`
+    const command = `${depth.join('')}SEED=${seed} npx vitest run ${file}`
     const before = error.message
     error.message = `${before}\nReplay with: ${command}`
     if (error.stack !== undefined) error.stack = error.stack.replace(before, () => error.message)

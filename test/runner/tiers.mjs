@@ -14,7 +14,7 @@ export const split = {
       collections comebacks commit-kills copied-device copies crash-points damaged-* discarded-data
       draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-live guest-screen
       guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2 levels lifetime*
-      lives locks lost-* meeting member-forks member-traffic members merge merge-screen merge-waits
+      lives locks lost-* meeting member-forks member-traffic members merge merge-*
       missing-quorum move moving-adopters offline-apps old-* own-tests pipelined-writes pitfalls plans prepared
       prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
       rules screen servers share shared-tabs shared-tabs-writes slow-* snapshot* spaces successors survivors
@@ -57,7 +57,7 @@ export const split = {
  * @type {Record<string, string>}
  */
 export const gated = {
-  simulation: 'backup-damage lifetime-plans *released share',
+  simulation: 'backup-damage lifetime-plans merge-staging *released share',
   node: `
     released-app released-board released-fields released-imports released-moves released-operators
     released-peers released-shop released-uploads released-witness`,

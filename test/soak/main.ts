@@ -1,6 +1,7 @@
 /** Runs the parts of a soak in turn, and reports on all their jobs, earlier ones too. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
+import { absence, executableOf } from '../engines/driver/installed.ts'
 import { provideChromium, runJobs } from '../runner/jobs.mjs'
 import { type Job, listOf, planOf } from '../runner/plan.mjs'
 import { oneFailure } from '../runner/reports.mjs'
@@ -12,7 +13,8 @@ import { readOptions } from './options.ts'
 import { jobsOf, type PartName, parts } from './parts.ts'
 
 const options = readOptions(newSeed())
-const journal = new Journal(join(root, 'test-results/soak', `${options.seed}`))
+const folder = join(root, 'test-results/soak', `${options.seed}`)
+const journal = new Journal(folder)
 const described = spawnSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' })
 const commit = described.stdout?.trim() || 'an unknown commit'
 
@@ -27,6 +29,12 @@ async function main(): Promise<void> {
   if (jobs.length === 0) return refuse('these options select no test')
   const due = jobs.filter(job => journal.isDue(job))
   if (options.list) return console.log(listOf(due))
+  if (due.length === 0) return refuse(`these jobs have all passed before; leave out --seed, or delete ${folder}`)
+  // Their tests would be skipped, and the journal would note that as passed.
+  for (const engine of ['firefox', 'webkit'] as const) {
+    const isNeeded = due.some(({ files }) => files.some(({ project }) => project.endsWith(engine)))
+    if (isNeeded && executableOf(engine) === undefined) return refuse(absence[engine])
+  }
 
   const resume = `To resume this soak, or to repeat its failed jobs, give the same options and --seed ${options.seed}.`
   console.log(`${due.length} of ${jobs.length} jobs are left.\n${resume}`)
@@ -57,7 +65,14 @@ function report(jobs: readonly Job[], others: readonly Result[], resume: string)
   const entries = jobs.flatMap(job => journal.entryOf(job) ?? [])
   const commits = new Set(entries.map(entry => entry.commit))
   const counts = [...journal.countsOf(jobs)].map(([label, count]) => `${`${count}`.padStart(9)}  ${label}`)
-  conclude([...others, ...entries], [...counts, ...[...commits].map(one => `Jobs ran on ${one}.`), resume])
+  conclude(
+    [...others, ...entries],
+    [
+      ...counts,
+      ...[...commits].map(one => `Jobs on ${one}: ${entries.filter(entry => entry.commit === one).length}`),
+      resume,
+    ],
+  )
 }
 
 function refuse(why: string): void {
