@@ -204,7 +204,11 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     const db = await peer.open()
     await cluster.run(db.put('open', true))
     expect(db.peek([150, 'n'])).toBeUndefined()
-    const [added] = await cluster.run(Promise.all([db.add([150, 'n'], 1), addAll(db), db.put([150, 'n'], 0)]))
+    // The put of the same key waits in the client (ADD13). That of another key waits in the leader.
+    const calls = [db.add([150, 'n'], 1), addAll(db), db.put('later', true), db.put([150, 'n'], 0)] as const
+    const [added, ...later] = await cluster.run(Promise.all(calls))
+    const versions = [added, ...later].map(({ version }) => version)
+    expect(versions).toEqual(versions.toSorted())
     expect([added.value, await cluster.run(db.getMany([0, 150, 299].map(i => [i, 'n'])))]).toEqual([151, [1, 0, 300]])
   },
 
