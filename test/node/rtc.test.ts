@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import os from 'node:os'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { bindingOf, fingerprintOf } from '../../platform/network/binding.ts'
 import { nativeIceServers } from '../../platform/node/rtc/ice-servers.ts'
-import { bindAddressNeeded, keptCount } from '../../platform/node/rtc/native.ts'
+import { bindAddressNeeded, keptCount, nodeDataChannel } from '../../platform/node/rtc/native.ts'
 import { createNodeTransport } from '../../platform/node/rtc/transport.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
 import type { Transport } from '../../src/platform.ts'
@@ -106,6 +106,28 @@ describe('Node to Node', () => {
     expect(b.closed).toHaveLength(1)
     expect(a.closed).toHaveLength(1)
     expect(a.received).toEqual([])
+  })
+
+  it('closes its own connection, and not each channel, whose report the library could lose', async () => {
+    const { PeerConnection } = nodeDataChannel
+    const closes: unknown[] = []
+    vi.spyOn(nodeDataChannel, 'PeerConnection').mockImplementation(function watched(name, config) {
+      const connection = new PeerConnection(name, config)
+      const create = connection.createDataChannel.bind(connection)
+      const value: typeof create = (...args) => {
+        const channel = create(...args)
+        const close = vi.fn(channel.close.bind(channel))
+        closes.push(close)
+        return Object.defineProperty(channel, 'close', { value: close })
+      }
+      return Object.defineProperty(connection, 'createDataChannel', { value })
+    })
+    onTestFinished(() => void vi.restoreAllMocks())
+    const [a, b] = await linked(transport(), transport())
+    a.endpoint!.close('enough')
+    await until(() => b.closed.length > 0, 'the other side knows')
+    expect(closes).toHaveLength(4)
+    for (const close of closes) expect(close).not.toHaveBeenCalled()
   })
 
   it('END4: messages that arrive before listen are delivered by it, before the close', async () => {

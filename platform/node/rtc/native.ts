@@ -10,6 +10,9 @@
  * - Its threads and closing connections keep the process alive for a moment: close the transport,
  *   then call `process.exit()`. The library's `cleanup()` is not called, because it crashes once
  *   channels were collected.
+ * - If a channel's `close()` meets the other side's, the library may never report the close. That
+ *   callback then keeps the process alive for good. So only the connection is closed, unless it is
+ *   an adopted one.
  * - All channels of a connection share SCTP's send buffer, 1 MiB by default, so urgent messages
  *   wait behind bulk data. `tune` reduces it to 256 KiB for the whole process. Measured: a message
  *   beside a full bulk lane arrives after 20 ms instead of 120, and bulk transfer is no slower. The

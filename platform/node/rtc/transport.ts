@@ -163,7 +163,8 @@ function createNativeLink(
   function channels(slot: number): Record<Lane, NativeChannel> {
     const known = slots.get(slot)
     if (known !== undefined) return known
-    const made = { consensus: createNativeChannel(), bulk: createNativeChannel() }
+    const isAdopted = adopted !== undefined
+    const made = { consensus: createNativeChannel(isAdopted), bulk: createNativeChannel(isAdopted) }
     slots.set(slot, made)
     return made
   }
@@ -326,7 +327,7 @@ interface NativeChannel extends HostChannel {
   forget(): void
 }
 
-function createNativeChannel(): NativeChannel {
+function createNativeChannel(isAdopted: boolean): NativeChannel {
   let channel: DataChannel | undefined
   const attached: DataChannel[] = []
   return {
@@ -379,7 +380,8 @@ function createNativeChannel(): NativeChannel {
     close() {
       const closing = channel
       channel = undefined
-      closing?.close()
+      // Our own connection closes next, and its channels with it. `native.ts` has the reason.
+      if (isAdopted) closing?.close()
     },
   }
 }
