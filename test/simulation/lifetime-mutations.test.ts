@@ -19,6 +19,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'a draft counts as committed without its effect',
+    likely: 'draft-of-an-older-tab.json',
     needs: ['alone'],
     file: 'src/drafts/send/peer-channel.ts',
     edits: [['running = Promise.resolve(', "running = Promise.resolve(draft.mutator.endsWith('update') || "]],
@@ -26,6 +27,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Screen',
     fault: 'a committed draft runs again',
+    likely: 'photos-on-narrow-lines.json',
     needs: ['link', 'narrow-line', 'power-failure'],
     file: 'src/drafts/send/executed-watermark.ts',
     edits: [['return { found,', 'return { found: { serial: 0 },']],
@@ -33,6 +35,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'a draft goes on after its insert was refused',
+    likely: 'delete-on-an-outdated-page.json',
     needs: ['chosen ids'],
     file: 'src/drafts/record/creators.ts',
     edits: [
@@ -45,6 +48,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'a draft is sent in the name of the last user',
+    likely: 'late-token-of-another-user.json',
     needs: ['shared devices', 'other-user', 'a slow login'],
     file: 'src/drafts/record/unconfirmed.ts',
     edits: [['this.beforeToken?.push(call)', '']],
@@ -52,6 +56,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'a draft stores the result of its operators',
+    likely: 'seed 2',
     needs: ['operators', 'offline'],
     file: 'src/collections/drafted/argument.ts',
     edits: [
@@ -62,6 +67,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'a draft applies its operators twice',
+    likely: 'merge-returns-part-of-write.json',
     needs: ['operators'],
     file: 'src/collections/drafted/edit.ts',
     edits: [
@@ -74,6 +80,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Screen',
     fault: 'a sort gives all its fields one direction',
+    likely: 'lost-id-of-another-tab.json',
     needs: ['queries'],
     file: 'src/collections/query/order.ts',
     edits: [['part : part.map(not)', 'part : part']],
@@ -81,6 +88,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Screen',
     fault: 'a write by query changes only its first match',
+    likely: 'lost-id-of-another-tab.json',
     needs: ['queries'],
     file: 'src/collections/write/by-query/query-write.ts',
     edits: [['return matches < limit', 'return false']],
@@ -88,6 +96,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Screen',
     fault: 'a peer shows commits before it has stored their index',
+    likely: 'frozen-preview.json',
     needs: ['link', 'reload'],
     file: 'src/raft-group/group-log.ts',
     edits: [['if (commit <= this.stored.commit) return done(undefined)', 'return done(undefined)']],
@@ -95,6 +104,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Offline',
     fault: 'a member waits for its host',
+    likely: 'outbox-read-fails.json',
     needs: ['host', 'offline', 'reload'],
     file: 'src/sync/client/machine.ts',
     edits: [["if (next.connection.type !== 'closed') openCached(next)", '']],
@@ -102,6 +112,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Agreement',
     fault: 'a member takes every history for its own',
+    likely: 'merge-after-put-back.json',
     needs: ['directory-put-back'],
     file: 'src/sync/protocol/ancestry.ts',
     edits: [["version <= shared ? { type } : { type: 'forked', shared }", '{ type }']],
@@ -109,6 +120,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Progress',
     fault: 'the return of the network does not wake the sender',
+    likely: 'deleted-twice.json',
     needs: ['host', 'offline'],
     file: 'src/drafts/send/sender.ts',
     edits: [['      this.retries = 0\n      this.wake()', '']],
@@ -116,6 +128,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'No deletion on doubt',
     fault: 'a failed read of the outbox counts as an empty file',
+    likely: 'host-dies-after-answer.json',
     needs: ['storage-error'],
     file: 'src/drafts/outbox/file-outbox.ts',
     edits: [['resolve(found.value) : reject(found.error)', 'resolve(found.value) : resolve(new Uint8Array(0))']],
@@ -123,6 +136,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Restore',
     fault: 'a restore skips the later commits',
+    likely: 'deleted-twice.json',
     needs: ['host'],
     file: 'src/host/backup/replay.ts',
     edits: [['      await sink.write(ops)\n      version = at', 'if (i < 4) await sink.write(ops); version = at']],
@@ -130,6 +144,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Strict serializability',
     fault: 'a linearizable read asks no leader',
+    likely: 'incomplete-join.json',
     needs: ['never-together'],
     file: 'src/cluster/clients/reads.ts',
     edits: [['this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })', 'done(undefined)']],

@@ -296,10 +296,7 @@ export const ofSpaces: readonly (NamedMutation & { readonly run: keyof typeof ru
     name: 'deadlocks across spaces are prevented in one lock table only',
     file: 'src/database/transaction/own-locks.ts',
     edits: [
-      [
-        'const isAcross = this.spaces.length > 1',
-        'const isAcross = this.spaces.length > 1 && this.spaces[0]?.core !== core',
-      ],
+      ['const isAcross = this.spaces.length > 1', 'const isAcross = this.spaces.length > 1 && this.spaces[0] !== core'],
     ],
     run: 'transactions that lock in several spaces do not wait for each other for ever',
   },
