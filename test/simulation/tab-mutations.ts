@@ -26,12 +26,6 @@ export const tabMutations: readonly NamedMutation[] = [
     ],
   },
   {
-    name: 'a local read does not wait for own writes',
-    file: 'src/rpc/tab-space.ts',
-    edits: [['return this.caughtUpOn === connection', 'return true']],
-    seed: 2,
-  },
-  {
     name: 'a watch goes on from now',
     file: 'src/rpc/watch-position.ts',
     edits: [['(isSameCluster ? this.versions[source] : undefined)', 'undefined']],
@@ -60,3 +54,10 @@ export const tabMutations: readonly NamedMutation[] = [
     edits: [['[...servedOf(core).services]) service.dismiss()', '[]) void service']],
   },
 ]
+
+/** The workload misses it, because its next holder finds the writes in its own log (SHOWN1). */
+export const earlyLocalRead: NamedMutation = {
+  name: 'a local read does not wait for own writes',
+  file: 'src/rpc/tab-space.ts',
+  edits: [['return this.caughtUpOn === connection', 'return true']],
+}

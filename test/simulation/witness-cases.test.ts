@@ -82,8 +82,11 @@ test.each(['entries', 'snapshot'])('case 2: a device takes no %s of another hist
     await w.restart(putBack)
     await device.open()
     await w.run(device.db.put('note', device.name))
-    if (device === phone) await fill(w, what === 'snapshot' ? 3 : 1, phone)
+    const base = baseOn(device)
+    // Only overwritten values make a snapshot due.
+    if (device === phone) for (const keys of what === 'snapshot' ? [3, 3, 3] : [1]) await fill(w, keys, phone)
     await w.cluster.advance(2000)
+    expect(baseOn(device) !== base).toBe(device === phone && what === 'snapshot')
     await device.close()
   }
   await w.laptop.open()

@@ -167,7 +167,7 @@ export const witnessMutations: readonly WitnessMutation[] = [
   },
   {
     name: 'case 6: the witness has no reserve',
-    foundBy: ['simulation/witness-limits', 'can be emptied'],
+    foundBy: ['simulation/witness-limits', 'both delete and add'],
     file: 'src/witness/wire.ts',
     edits: [['export const reserveOf =', 'export const reserveOf = () => 0, unused =']],
   },

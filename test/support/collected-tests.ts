@@ -10,8 +10,17 @@ export const collected: { readonly title: string; readonly run: Body }[] = []
 
 export const describe = (_title: string, body: Body): unknown => body()
 
+const hooks: Body[] = []
+
+/** It counts for all tests of the file. */
+export const beforeEach = (hook: Body): void => void hooks.push(hook)
+
 export function test(title: string, ...rest: readonly unknown[]): void {
-  collected.push({ title, run: rest.find(one => typeof one === 'function') as Body })
+  const body = rest.find(one => typeof one === 'function') as Body
+  const run = async (): Promise<void> => {
+    for (const step of [...hooks, body]) await step()
+  }
+  collected.push({ title, run })
 }
 
 test.each = (rows: readonly unknown[]) => (title: string, body: Body) => {
