@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { expectToApply, removeBundles } from '../support/mutated-bundle.ts'
 import { failureOf } from '../support/mutated-tests.ts'
 import { inClusters, inConsensus, seedsMax } from './mutation-searches.ts'
-import { elusive, type NamedMutation, ofClusters, ofConsensus } from './mutations.ts'
+import { elusive, missedByWorkloads, type NamedMutation, ofClusters, ofConsensus } from './mutations.ts'
 import type { firstBroken } from './seeds.ts'
 
 const deep = process.env.DEEP === '1'
@@ -33,7 +33,7 @@ describe('mutations of consensus', () => {
     expectFound(mutation, await inClusters(mutation))
   })
 
-  it.each(elusive)('$name: found by a test of its own', async mutation => {
+  it.each([...elusive, ...missedByWorkloads])('$name: found by a test of its own', async mutation => {
     expect(await failureOf(mutation.foundBy)).toBeUndefined()
     expect(await failureOf(mutation.foundBy, mutation)).toBeDefined()
   })

@@ -16,6 +16,10 @@ export interface NamedMutation extends Mutation {
   readonly seed?: number
 }
 
+interface TestedMutation extends NamedMutation {
+  readonly foundBy: NamedTests
+}
+
 /** Found by the consensus core on a hostile network (`test/unit/raft/network-model.ts`). */
 export const ofConsensus: readonly NamedMutation[] = [
   {
@@ -234,7 +238,7 @@ export const ofClusters: readonly NamedMutation[] = [
  * Neither finds these in 500 seeds (`search-mutations.mjs` tries again). So each has a test of its
  * own.
  */
-export const elusive: readonly (NamedMutation & { readonly foundBy: NamedTests })[] = [
+export const elusive: readonly TestedMutation[] = [
   {
     name: 'configurations are not rolled back with their entries',
     foundBy: ['unit/raft/pitfalls', 'rolled back when its entry is truncated'],
@@ -269,6 +273,22 @@ export const elusive: readonly (NamedMutation & { readonly foundBy: NamedTests }
         'return serial < this.floor ? stale : undefined',
       ],
     ],
+  },
+]
+
+/** The workloads `tabs` and `past` miss these, so they have tests of their own, too. */
+export const missedByWorkloads: readonly TestedMutation[] = [
+  {
+    name: 'a local read does not wait for own writes',
+    foundBy: ['simulation/shared-tabs', 'RPC10 answers no local read'],
+    file: 'src/rpc/tab-space.ts',
+    edits: [['return this.caughtUpOn === connection', 'return true']],
+  },
+  {
+    name: 'a run of past versions is deleted while a merge reads it',
+    foundBy: ['unit/storage/history', 'gives up a merge'],
+    file: 'src/storage/mvcc/history-runs.ts',
+    edits: [['if (this.merge?.inputs.includes(oldest) === true) this.cancelMerge()', '']],
   },
 ]
 

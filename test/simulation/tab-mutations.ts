@@ -54,10 +54,3 @@ export const tabMutations: readonly NamedMutation[] = [
     edits: [['[...servedOf(core).services]) service.dismiss()', '[]) void service']],
   },
 ]
-
-/** The workload misses it, because its next holder finds the writes in its own log (SHOWN1). */
-export const earlyLocalRead: NamedMutation = {
-  name: 'a local read does not wait for own writes',
-  file: 'src/rpc/tab-space.ts',
-  edits: [['return this.caughtUpOn === connection', 'return true']],
-}

@@ -5,10 +5,9 @@
 import { afterAll, describe, expect, test } from 'vitest'
 import * as Runs from '../../tools/runs/workloads/run.ts'
 import { bundle, expectToApply, removeBundles } from '../support/mutated-bundle.ts'
-import { failureOf } from '../support/mutated-tests.ts'
 import { isDeep, seedsOf } from '../support/seeds.ts'
 import { firstBroken } from './seeds.ts'
-import { earlyLocalRead, tabMutations } from './tab-mutations.ts'
+import { tabMutations } from './tab-mutations.ts'
 
 const run = ({ runWorkload, drawWorkloadPlan }: typeof Runs, seed: number) =>
   runWorkload(drawWorkloadPlan(seed), 'tabs', 'serializable')
@@ -27,12 +26,6 @@ afterAll(removeBundles)
 
 describe('mutations of shared tabs', () => {
   test.each(tabMutations)('$name: still applies', expectToApply)
-
-  test(`${earlyLocalRead.name}: found by a test of its own`, async () => {
-    const own = ['simulation/shared-tabs', 'RPC10 answers no local read'] as const
-    expect(await failureOf(own)).toBeUndefined()
-    expect(await failureOf(own, earlyLocalRead)).toBeDefined()
-  })
 
   const usual = ['a repeated write gets a new serial', 'a watch goes on from now']
   test.each(tabMutations.filter(({ name }) => isDeep || usual.includes(name)))('$name: found', async mutation => {

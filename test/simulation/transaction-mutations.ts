@@ -246,11 +246,4 @@ export const transactionMutations: readonly TransactionMutation[] = [
     workload: 'past',
     isolation: 'serializable',
   },
-  {
-    name: 'a run of past versions is deleted while a merge reads it',
-    file: 'src/storage/mvcc/history-runs.ts',
-    edits: [['if (this.merge?.inputs.includes(oldest) === true) this.cancelMerge()', '']],
-    workload: 'past',
-    isolation: 'serializable',
-  },
 ]

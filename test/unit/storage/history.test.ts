@@ -305,6 +305,21 @@ describe('history', () => {
     expect(deleted).toBeGreaterThan(0)
   })
 
+  it('gives up a merge whose oldest run has to be deleted', () => {
+    const world = new World({ seed: 7, later: false, cachePages: 1000, keySpace: 300, historyBytes: 1024 * 1024 })
+    // No timer runs meanwhile, so the first merge is still under way when its runs are deleted.
+    for (let i = 0; i < 250; i++) {
+      world.commit()
+      world.checkpoint()
+    }
+    expect(world.from).toBeGreaterThan(0)
+    for (let i = 0; i < 1000; i++) world.turn()
+    world.commit()
+    world.checkpoint()
+    world.crash()
+    for (let i = 0; i < 20; i++) world.compare()
+  })
+
   it('costs the metadata nothing without a history, and opening without it deletes the runs', () => {
     const world = new World({ seed: 7, later: false, cachePages: 200, keySpace: 40, historyBytes: 1024 * 1024 })
     const formatOf = (): number => mustOpenStore(world.pages).checkpoint!.meta[0]!
