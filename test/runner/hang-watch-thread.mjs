@@ -20,6 +20,10 @@ setInterval(() => {
   if (processorMs() - aliveMs >= silentMsMax && session === undefined) stopMainThread()
 }, silentMsMax / looks)
 
+// A test that computes does not notice that its run was stopped, and would keep a core busy.
+const runner = process.ppid
+setInterval(() => process.ppid !== runner && process.kill(process.pid, 'SIGKILL'), 1000)
+
 function stopMainThread() {
   session = new Session()
   session.connectToMainThread()
