@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { open } from '../../platform/browser/page/entry.ts'
 import type { Live } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
+import { callsIn } from '../../src/rpc/protocol.ts'
 
 const items = collection({
   schema: z.object({ id: z.number(), done: z.boolean(), at: z.number(), list: z.number(), text: z.string() }),
@@ -15,7 +16,8 @@ const worker = () => {
   const made = new Worker(new URL('../../platform/browser/worker/entry.ts', import.meta.url), { type: 'module' })
   const post = made.postMessage as (message: unknown, transfer: unknown) => void
   made.postMessage = (message: unknown, transfer: unknown) => {
-    sent++
+    // The other messages acknowledge the status, which a timer sends: they would measure the time.
+    if (callsIn(message) !== undefined) sent++
     post.call(made, message, transfer)
   }
   return made
@@ -52,7 +54,7 @@ export async function change(commits: number): Promise<number> {
   return calls - before
 }
 
-/** How many messages the page sends to the worker for this many changes. */
+/** How many messages with calls the page sends to the worker for this many changes. */
 export async function messages(commits: number): Promise<number> {
   const before = sent
   await change(commits)

@@ -17,6 +17,7 @@ test('live results add no message to a commit of their page', async ({ page }) =
   await page.goto(server.url)
   await call(page, 'fill', 100)
   const without = await call(page, 'messages', 50)
+  expect(without).toBeGreaterThanOrEqual(50)
   await call(page, 'show')
   await call(page, 'change', 50)
   expect(await call(page, 'messages', 50)).toBeLessThan(1.2 * (without as number))
