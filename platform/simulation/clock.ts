@@ -108,3 +108,12 @@ export class SimulatedTime {
     return Math.ceil(atMs / this.throttleMs) * this.throttleMs - this.scheduler.nowMs
   }
 }
+
+/** Simulates `setImmediate`, which keeps the order of callbacks. Late timers would not. */
+export function turnsOf(clock: Pick<Clock, 'after'>): (run: () => void) => void {
+  const waiting: (() => void)[] = []
+  return run => {
+    waiting.push(run)
+    clock.after(0, () => waiting.shift()!())
+  }
+}

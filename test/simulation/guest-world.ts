@@ -2,6 +2,7 @@
  * Guests in a simulated cluster: some peers are hosts, and a guest is connected to any of them, as
  * behind a load balancer. Connections are streams whose messages take a moment each.
  */
+import { turnsOf } from '../../platform/simulation/clock.ts'
 import { coreOf, type SimulatedCluster, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
 import type { CollectionDefinitions, Database, DatabaseEvent, NoNames } from '../../src/api/types.ts'
 import { createDatabase } from '../../src/assembly/create-database.ts'
@@ -83,7 +84,7 @@ export class GuestWorld {
       db: peer.db,
       core,
       random: this.random.fork(),
-      nextTurn: run => void core.clock.after(0, run),
+      nextTurn: turnsOf(core.clock),
       room,
       secret,
       rules,

@@ -1,4 +1,5 @@
 /** A host of many rooms on a simulated machine. Each of its directories is a disk of its own. */
+import { turnsOf } from '../../../platform/simulation/clock.ts'
 import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
@@ -157,7 +158,7 @@ export class HostMachine {
     return {
       clock,
       random,
-      nextTurn: run => void clock.after(0, run),
+      nextTurn: turnsOf(clock),
       disk,
       openCore: (name, directory, options) =>
         openLocalCore({
