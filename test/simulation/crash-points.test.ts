@@ -103,7 +103,8 @@ describe('a power failure at every write and sync of a peer', () => {
           const before = whole.operations
           expect(whole.open() && whole.compare()).toBe(true)
           const recovery = whole.operations - before
-          expect(recovery).toBeGreaterThan(4)
+          // After an early crash, a recovery has only four.
+          expect(recovery).toBeGreaterThanOrEqual(4)
           const seconds = isDeep ? recovery : Math.min(recovery, 6)
           for (let n = 0; n < seconds; n++) {
             const run = crashed()
