@@ -1,7 +1,7 @@
 /**
- * One call of a mutator as its caller sees it. `db.mutate` returns the `Call` itself, whose state
- * changes. Lists have a copy for each state instead (`shown`), so that a view that compares objects
- * notices the change.
+ * All that a tab knows of one draft. `db.mutate` returns the `Call` itself, whose state changes.
+ * Lists have a copy for each state instead (`shown`), so that a view that compares objects notices
+ * the change.
  */
 
 import type { Draft, DraftRefusal } from '../api/types.ts'
@@ -9,79 +9,120 @@ import { captureContext, type InContext, inEmptyContext, outsideScope } from '..
 import { withDetails } from '../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../base/errors.ts'
 import { invalid } from '../core-ports/options.ts'
-import type { DraftedArgument } from '../database/collection-layer.ts'
+import type { DraftedArgument, DraftTarget, Fields } from '../database/collection-layer.ts'
 import { unpackOperators } from '../database/drafted-operators.ts'
 import type { InnerCall } from '../database/transaction/inner-writes.ts'
-import { asPassed, parseBuiltIn } from './built-in.ts'
+import { asPassed, hasBase, parseBuiltIn } from './built-in.ts'
+import { isDecided } from './life/machine.ts'
+import type { Life, Phase, Refusal, ShownId, Target } from './life/state.ts'
 import type { NewDraft, StoredDraft } from './outbox/outbox.ts'
-import { decodeArgument } from './record/arguments.ts'
+import { decodeArgument, leavesOf } from './record/arguments.ts'
 import { KeptDefaults } from './record/kept-defaults.ts'
+import { codeOf } from './refusal.ts'
 
-/** What the list of drafts does for one of them. */
+/** What the database does for one of its drafts. One that never runs needs only the first two. */
 export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
-  /** Stores the base and the creator of a new draft. Undefined if it needs neither. */
-  record(call: Call): Promise<void> | undefined
+  isSendable?(mutator: string): boolean
+  targetIn?(mutator: string, argument: unknown): Target | undefined
+  editOf?(call: Call): DraftTarget | undefined
+  idsShownBy?(call: Call): readonly ShownId[]
 }
 
-export class Call implements Draft {
+export class Call implements Draft, Life {
+  // What the app sees.
   readonly id: string
   readonly mutator: string
   readonly args: unknown
-  /** Undefined until it is durable. */
-  stored: StoredDraft | undefined
-  /** The argument, encoded. */
-  readonly bytes: Uint8Array
-  readonly defaults = new KeptDefaults()
-  /** It was made through this database, so no other tab has shown it before. */
-  readonly isOwn: boolean
-  /** Its mutator runs there. */
-  readonly inContext: InContext
-  /** If the function of a transaction has made it. */
-  inner: InnerCall | undefined
   state: Draft['state'] = 'kept'
   reason: string | undefined
   code: ErrorCode | undefined
   wouldBeRefused: DraftRefusal | undefined
-  /** Resolves when the outbox has it, perhaps still without its base. */
-  readonly added: Promise<void>
-  readonly kept: Promise<void>
+  kept = Promise.resolve()
   readonly committed: Draft['committed']
+
+  // What the machine keeps.
+  readonly isOwn: boolean
+  readonly isOfApp: boolean
+  readonly isSendable: boolean
+  readonly target: Target | undefined
+  stored: StoredDraft | undefined
+  phase: Phase = { type: 'storing' }
+  base: Life['base']
+  creator: Life['creator'] = 'recorded'
+  veto: Life['veto']
+
+  // What its runs need.
+  /** The argument, encoded. */
+  readonly bytes: Uint8Array
+  readonly defaults = new KeptDefaults()
+  /** Its mutator runs there. */
+  readonly inContext: InContext
+  /** If the function of a transaction has made it. */
+  inner: InnerCall | undefined
+  /** Resolves when the outbox has it, perhaps still without its base. */
+  added = this.kept
+  /** For a built-in draft that this code can run: what it does to its document. */
+  readonly edit: DraftTarget | undefined
+  /** For a draft of another tab: the time when its base is stored, until that is read. */
+  baseDueMs: number | undefined
+  /** Its base when it was decided. Previews of earlier states still run it. */
+  lastBase: Fields | undefined
+
+  // What the page and its previews have seen.
+  /** The page had read its document before. */
+  isOnSeen = false
+  /** Its creator was on the screen, which the copy cannot correct. */
+  isOnShown = false
   /** What the last preview of an insert or an app's mutator has created. `null`: a draft fails. */
   created: ReadonlySet<string> | null | undefined
+  /** What the last preview has created, even if it has failed or is under way. */
+  attempted: ReadonlySet<string> | undefined
+  /** The mutator of a preview has not returned yet. It is not run again before it does. */
+  isHanging = false
+
   private readonly likelyCreators: readonly string[]
   private readonly host: CallHost
+  private leaves: ReadonlySet<unknown> | undefined
   private copy: Draft | undefined
-  /** The version of the draft's commit. The caller gets it only when live results show it. */
-  private version: string | undefined
-  /** What the host's function has returned, encoded. */
-  private result: Uint8Array | undefined
-  private resolve: (committed: Awaited<Draft['committed']>) => void = () => {}
-  private reject: (error: HarmonyError) => void = () => {}
+  private resolve!: (committed: Awaited<Draft['committed']>) => void
+  private reject!: (error: HarmonyError) => void
+  /** Lets `kept` resolve. */
+  onKept: (() => void) | undefined
 
-  /** @param added Undefined: it was found in the outbox. */
-  constructor(host: CallHost, { id, mutator, args }: NewDraft, added: Promise<void> | undefined) {
+  constructor(host: CallHost, { id, mutator, args }: NewDraft, isOwn: boolean) {
     this.host = host
     this.bytes = args
     this.id = id
     this.mutator = mutator
+    this.isOwn = isOwn
+    this.isOfApp = parseBuiltIn(mutator) === undefined
+    this.isSendable = host.isSendable?.(mutator) === true
     const argument = this.argument()
-    const builtIn = parseBuiltIn(mutator) && typeof argument === 'object' && (argument as DraftedArgument | null)
+    const builtIn = !this.isOfApp && typeof argument === 'object' && (argument as DraftedArgument | null)
     this.args = builtIn ? asPassed(unpackOperators(builtIn)) : argument
     this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
-    this.isOwn = added !== undefined
-    this.inContext = this.isOwn ? outsideScope(captureContext) : inEmptyContext
-    this.added = added ?? Promise.resolve()
-    const base = added && host.record(this)
-    this.kept = base === undefined ? this.added : this.added.then(() => base)
+    this.target = host.targetIn?.(mutator, this.args)
+    this.edit = host.editOf?.(this)
+    this.base = isOwn && this.edit !== undefined && hasBase(mutator) ? 'reading' : 'recorded'
+    this.inContext = isOwn ? outsideScope(captureContext) : inEmptyContext
     this.committed = new Promise((resolve, reject) => {
       this.resolve = resolve
       this.reject = reject
     })
     // Most callers look at the list instead, and must not be stopped by an unhandled rejection.
-    this.kept.catch(() => {})
     this.committed.catch(() => {})
+  }
+
+  /** Call it when an own draft is handed to the outbox. */
+  onAdding(added: Promise<void>): void {
+    const recorded = new Promise<void>(resolve => {
+      this.onKept = resolve
+    })
+    this.added = added
+    this.kept = added.then(() => recorded)
+    this.kept.catch(() => {})
   }
 
   /** A copy that the app has not seen. Undefined if it cannot be read. */
@@ -89,24 +130,21 @@ export class Call implements Draft {
     return readable(this.bytes)
   }
 
-  /** The ids of the drafts that may have created its document (`record/creators.ts`). */
   get creators(): readonly string[] {
     return this.defaults.base.creators ?? this.likelyCreators
   }
 
+  get names(): ReadonlySet<unknown> {
+    this.leaves ??= leavesOf(this.argument()).add(this.target?.name)
+    return this.leaves
+  }
+
+  get shownIds(): readonly ShownId[] {
+    return this.host.idsShownBy?.(this) ?? []
+  }
+
   get isDecided(): boolean {
-    return this.version !== undefined || this.state === 'refused'
-  }
-
-  sending(isSending: boolean): void {
-    if (!this.isDecided) this.become(isSending ? 'sending' : 'kept')
-  }
-
-  commit(version: string, result?: Uint8Array): void {
-    if (this.isDecided) return
-    this.version = version
-    this.result = result
-    this.foresee(undefined)
+    return isDecided(this)
   }
 
   /** Takes what a preview has found. Returns whether that is new. */
@@ -120,20 +158,15 @@ export class Call implements Draft {
 
   /** Tells the caller of the commit, if there was one. */
   announce(): void {
-    const { version, result } = this
-    if (version === undefined) return
+    if (this.phase.type !== 'committed') return
+    const { version, result } = this.phase.outcome
     this.become('committed')
     this.resolve(result === undefined ? { version } : { version, result: readable(result) })
   }
 
-  /**
-   * @param given As `StoredDraft.code`.
-   * @param thrown What the mutator threw. Undefined if only the reason and the code were stored.
-   * @param after `committed` rejects only after this.
-   */
-  refuse(reason: string, given: string | undefined, thrown?: unknown, after?: Promise<unknown>): void {
-    if (this.isDecided) return
-    const code = errorCodes.find(known => known === given) ?? 'REFUSED'
+  /** Tells the caller of the refusal. @param after `committed` rejects only after this. */
+  refuse({ reason, cause: thrown, code: stored }: Refusal, after?: Promise<unknown>): void {
+    const code = errorCodes.find(known => known === stored) ?? codeOf(thrown)
     this.reason = reason
     this.code = code
     this.wouldBeRefused = undefined
@@ -174,7 +207,7 @@ export class Call implements Draft {
     return this.copy
   }
 
-  private become(state: Draft['state']): void {
+  become(state: Draft['state']): void {
     this.state = state
     this.copy = undefined
   }

@@ -2,7 +2,8 @@
 
 import type { Database } from '../api/types.ts'
 import { addDrafts, collectionLayerOf } from '../database/core-database.ts'
-import { Drafts, type DraftsOptions } from './drafts.ts'
+import { Drafts } from './drafts.ts'
+import type { DraftsOptions } from './driver.ts'
 import type { AnyMutator } from './send/sender.ts'
 
 export interface DraftsHost extends Omit<DraftsOptions, 'db' | 'mutators' | 'collections'> {

@@ -50,8 +50,8 @@ const breaches: readonly Breach[] = [
     fault: 'a draft is sent in the name of the last user',
     likely: 'late-token-of-another-user.json',
     needs: ['shared devices', 'other-user', 'a slow login'],
-    file: 'src/drafts/record/unconfirmed.ts',
-    edits: [['this.beforeToken?.push(call)', '']],
+    file: 'src/drafts/life/machine.ts',
+    edits: [['!draft.isOwn || refusal === undefined', 'true']],
   },
   {
     promise: 'Intent',

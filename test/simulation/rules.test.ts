@@ -51,7 +51,10 @@ const mutations: readonly Mutation[] = [
     edits: [
       ['of found)', `of ${without('D3')} ? [...found].reverse() : found)`],
       [': outbox.refuse(', `: ${without('D4')} || outbox.refuse(`],
-      ['draft.reason === undefined', `draft.reason === undefined && (this.host.maySend(draft) || !(${without('D7')}))`],
+      [
+        'draft.reason === undefined',
+        `draft.reason === undefined && (this.host.life.state.drafts.get(draft.id)?.isSendable || !(${without('D7')}))`,
+      ],
     ],
   },
   {

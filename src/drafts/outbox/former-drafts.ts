@@ -39,8 +39,8 @@ export class FormerDrafts {
       if (isNew) await outbox.refuse(stored, reason, 'ABSENT')
       const dismiss = () => outbox.remove(stored, undefined).then(() => this.forget(stored.id))
       const withdraw = () => Promise.reject(new HarmonyError('CONFLICT', `${stored.mutator} was refused; dismiss it`))
-      const call = new Call({ dismiss, withdraw, record: () => undefined }, stored, undefined)
-      call.refuse(reason, isNew ? 'ABSENT' : stored.code)
+      const call = new Call({ dismiss, withdraw }, stored, false)
+      call.refuse({ reason, cause: undefined, code: isNew ? 'ABSENT' : stored.code })
       this.listed.set(stored.id, call.shown)
       if (isNew) onRefused(call.shown)
     }

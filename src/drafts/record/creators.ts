@@ -13,66 +13,48 @@
  * late reads a newer copy. So a shared outbox also stores that a creator was right, and that holds.
  */
 import type { DraftedArgument } from '../../database/collection-layer.ts'
-import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
+import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
-import type { DeviceDocuments, Target } from './device-documents.ts'
+import { comparable } from './arguments.ts'
+import type { Bases } from './bases.ts'
+import type { DeviceDocuments } from './device-documents.ts'
 import { decodeDefaults, type KeptBase } from './kept-defaults.ts'
-import type { ShownIds } from './shown-ids.ts'
+import { Passes } from './passes.ts'
 
-export interface CreatorsHost {
+interface CreatorsHost {
   readonly outbox: Pick<Outbox, 'drafts' | 'openings'>
-  undecided(): readonly Call[]
+  readonly bases: Pick<Bases, 'isStored' | 'runBefore'>
   /** As `Screen.creatorOf`. */
   shownCreator(document: string): Call | undefined
-  /** As `Bases.isStored`. */
-  hasBase(call: Call): boolean
-  /** Runs the waiting mutators before these drafts. Never rejects. */
-  runBefore(calls: ReadonlySet<Call>): Promise<unknown>
   /** Never rejects. */
   saveDefaults(call: Call): Promise<void>
-}
-
-/** The last built-in draft that deletes a document, or may create it. */
-interface Origin {
-  readonly call: Call
-  readonly write: Target['write']
-  /** A waiting draft deletes the committed document. */
-  readonly isDeleted: boolean
 }
 
 /** A member whose replica is not whole reads from its host, which may be away. */
 const readMs = 1000
 
-export class Creators {
-  private readonly documents: DeviceDocuments
-  private readonly ids: ShownIds
-  private readonly host: CreatorsHost
-  /** By the names of their documents: the waiting drafts but updates, and the origin among them. */
-  private readonly writers = new Map<string, Set<Call>>()
-  private readonly origins = new Map<string, Origin>()
-  /** The waiting drafts of the app's own mutators. */
-  private readonly ofApp = new Set<Call>()
-  /** What the last run of a mutator has created, even if that run has failed or is under way. */
-  private readonly attempted = new WeakMap<Call, ReadonlySet<string>>()
-  /** The drafts of documents that the page had read before. */
-  private readonly onSeen = new WeakSet<Call>()
-  /** The drafts whose creator was on the screen, which the copy cannot correct. */
-  private readonly onShown = new WeakSet<Call>()
-  private readonly queued = new Set<Call>()
-  /** The drafts whose creators may still be corrected. */
-  readonly unsettled = new Set<Call>()
-  /** Resolves when the corrections so far are stored. Never rejects. */
-  settled: Promise<void> = Promise.resolve()
+const names = (call: Call, { id }: Target): boolean => call.names.has(comparable(id))
 
-  constructor(documents: DeviceDocuments, ids: ShownIds, host: CreatorsHost) {
+export class Creators {
+  private readonly life: Machine<Call>
+  private readonly documents: DeviceDocuments
+  private readonly host: CreatorsHost
+  /** Takes the drafts whose creators are only likely. */
+  readonly checks = new Passes<Call>(calls => this.correct([...calls]))
+
+  constructor(life: Machine<Call>, documents: DeviceDocuments, host: CreatorsHost) {
+    this.life = life
     this.documents = documents
-    this.ids = ids
     this.host = host
   }
 
-  get hasMutators(): boolean {
-    return this.ofApp.size > 0
+  private get hasMutators(): boolean {
+    return this.life.state.ofApp.size > 0
+  }
+
+  private originOf({ name }: Target): Origin<Call> | undefined {
+    return this.life.state.documents.get(name)?.origin
   }
 
   /** Returns the argument of a new draft with the ids of its likely creators. */
@@ -85,16 +67,16 @@ export class Creators {
     if (target === undefined || target.write === 'insert') return []
     const shown = this.shownCreator(target)
     if (shown !== undefined) return [shown]
-    const mutator = this.mutatorOf(target, [...this.ofApp])
-    const origin = this.origins.get(target.name)
+    const mutator = this.mutatorOf(target, [...this.life.state.ofApp])
+    const origin = this.originOf(target)
     // A double click, or an undo: it means the document that the delete has meant.
-    const meant = origin?.write === 'delete' && origin.call.wouldBeRefused === undefined ? origin.call.creators : []
+    const meant = origin?.write === 'delete' && origin.draft.wouldBeRefused === undefined ? origin.draft.creators : []
     if (mutator === undefined && meant.length > 0)
-      return [...this.host.undecided().filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
+      return [...this.life.state.undecided.all.filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
     if (origin === undefined || origin.write === 'delete')
       return mutator === undefined ? this.possible(target, origin !== undefined) : [mutator]
     if (mutator !== undefined && !origin.isDeleted) return [mutator]
-    const { call, write, isDeleted } = origin
+    const { draft: call, write, isDeleted } = origin
     // The first put would have replaced any document, so the second one means no less.
     if (write === 'put' && target.write === 'put') return []
     return (!isDeleted && this.isKnown(target, call)) || call.wouldBeRefused !== undefined ? [] : [call]
@@ -106,7 +88,7 @@ export class Creators {
    */
   private isKnown(target: Target, call: Call): boolean {
     const { documents } = this
-    return this.onSeen.has(call) && !documents.hasCopy && documents.known.wasSeen(target)
+    return call.isOnSeen && !documents.hasCopy && documents.known.wasSeen(target)
   }
 
   /**
@@ -119,7 +101,7 @@ export class Creators {
     if (call === undefined) return undefined
     // A put may be the app's second attempt.
     if (call.isDecided && (write === 'put' ? call.code !== 'EXISTS' : call.state !== 'refused')) return undefined
-    const isReplaced = (this.origins.get(name)?.call ?? call) !== call
+    const isReplaced = (this.originOf(target)?.draft ?? call) !== call
     // A guest's screen takes an id for free although the page has read its document in another way.
     // But a mutator may have deleted that one.
     return isReplaced || (this.isKnown(target, call) && !this.hasMutators) ? undefined : call
@@ -129,98 +111,59 @@ export class Creators {
   private possible(target: Target, isDeleted: boolean): Call[] {
     const { documents } = this
     if (!this.hasMutators || (documents.hasCopy && !isDeleted)) return []
-    const unshown = [...this.ofApp].filter(({ created }) => !created)
-    const hasAttempted = (call: Call) => this.attempted.get(call)?.has(target.name)
+    const unshown = [...this.life.state.ofApp].filter(({ created }) => !created)
+    const hasAttempted = (call: Call) => call.attempted?.has(target.name)
     // A run that has found the id free is newer than what the page has seen.
     if (!isDeleted && documents.known.wasSeen(target) && !unshown.some(hasAttempted)) return []
-    return unshown.filter(call => hasAttempted(call) || this.ids.isNamedBy(call, target.id))
+    return unshown.filter(call => hasAttempted(call) || names(call, target))
   }
 
   /**
-   * Call it once for each undecided draft, before it is listed.
+   * Notes what the page has seen of the draft's document. Call it before the draft is listed.
    * @param isNew It was just made, here or in another tab.
-   * @returns Resolves when its creator is stored. Undefined: it is.
    */
-  add(call: Call, isNew: boolean): Promise<void> | undefined {
+  describe(call: Call, isNew: boolean): void {
     const { documents } = this
-    const target = documents.targetOf(call)
-    if (parseBuiltIn(call.mutator) === undefined) this.ofApp.add(call)
-    if (target === undefined) return undefined
-    const origin = this.origins.get(target.name)
-    if (documents.known.wasSeen(target) || (origin !== undefined && this.isOnKnown(origin))) this.onSeen.add(call)
-    if (call.isOwn && this.shownCreator(target) !== undefined) this.onShown.add(call)
-    this.follow(call)
+    const { target } = call
+    if (target === undefined) return
+    const origin = this.originOf(target)
+    call.isOnSeen = documents.known.wasSeen(target) || (origin !== undefined && this.isOnKnown(origin))
+    call.isOnShown = call.isOwn && this.shownCreator(target) !== undefined
     const isOpen = target.write !== 'insert' && (call.creators.length === 0 ? this.hasMutators : !origin?.isDeleted)
-    if (!isNew || !isOpen || !documents.hasCopy) return undefined
-    if (this.queued.size === 0) this.settled = this.settled.then(() => this.correctQueued())
-    this.queued.add(call)
-    this.unsettled.add(call)
-    return this.settled
+    if (isNew && isOpen && documents.hasCopy) call.creator = 'likely'
   }
 
   /** If another page has made a put, only its base tells that the user knew the document. */
-  private isOnKnown({ call, write }: Origin): boolean {
-    const replaces = write === 'put' && this.host.hasBase(call)
-    return this.onSeen.has(call) || (replaces && !call.isOwn && this.documents.hasCopy)
+  private isOnKnown({ draft, write }: Origin<Call>): boolean {
+    const replaces = write === 'put' && this.host.bases.isStored(draft)
+    return draft.isOnSeen || (replaces && !draft.isOwn && this.documents.hasCopy)
   }
 
-  /** Call it once, when a draft is decided. */
-  delete(call: Call): void {
+  /** Tells the page's recent documents what a decided draft has done to them. */
+  onDecided(call: Call): void {
     const { documents } = this
-    const target = documents.targetOf(call)
-    const isRefused = call.state === 'refused'
-    if (this.ofApp.delete(call))
-      for (const name of call.created ?? this.attempted.get(call) ?? [])
+    const isRefused = call.phase.type === 'refused'
+    if (call.isOfApp)
+      for (const name of call.created ?? call.attempted ?? [])
         documents.known.settle(name, isRefused ? 'not created' : 'written')
-    if (target === undefined) return
-    const { name, write } = target
-    const wasPreview = write === 'update' ? call.creators.length > 0 : write === 'put' && !this.onSeen.has(call)
+    if (call.target === undefined) return
+    const { name, write } = call.target
+    const wasPreview = write === 'update' ? call.creators.length > 0 : write === 'put' && !call.isOnSeen
     if (!isRefused) documents.known.settle(name, write === 'delete' ? 'deleted' : 'written')
     else if (write === 'insert' || wasPreview) documents.known.settle(name, 'not created')
-    const writers = this.writers.get(name)
-    if (!writers?.delete(call)) return
-    if (writers.size === 0) this.writers.delete(name)
-    // Without an earlier delete, an earlier insert is the origin again.
-    if (!isRefused && this.origins.get(name)?.call !== call) return
-    this.origins.delete(name)
-    if (isRefused) for (const other of writers) this.follow(other)
   }
 
-  /**
-   * Without a copy, only a preview finds the mutator that computes an id, or frees one.
-   * @param created The run fills it.
-   */
-  onPreview(call: Call, created: ReadonlySet<string>): void {
-    if (this.ofApp.has(call)) this.attempted.set(call, created)
+  /** Without a copy, only a preview finds the mutator that computes an id, or frees one. */
+  onPreview(call: Call): void {
+    const { target } = call
     if (!this.hasMutators || !call.isOwn || call.created !== undefined) return
-    const target = this.documents.targetOf(call)
     if (target === undefined || target.write === 'insert' || this.documents.hasCopy) return
-    const waiting = this.host.undecided()
-    const before = waiting.slice(0, waiting.indexOf(call) + 1).filter(one => this.mayInsert(one))
-    const creator = this.mutatorOf(target, before)?.id
+    const waiting = this.life.state.undecided.all
+    const before = waiting.slice(0, waiting.indexOf(call) + 1)
+    const mayInsert = before.filter(one => one.isOfApp || one.target?.write === 'insert')
+    const creator = this.mutatorOf(target, mayInsert)?.id
     if (creator === undefined || call.creators.includes(creator)) return
     call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator] }
-  }
-
-  /** The name of the document that this draft may create, if it is a put. Its run does not tell. */
-  putBy(call: Call): string | undefined {
-    const target = this.documents.targetOf(call)
-    return target?.write === 'put' && !this.onSeen.has(call) ? target.name : undefined
-  }
-
-  private mayInsert(call: Call): boolean {
-    return this.ofApp.has(call) || this.documents.targetOf(call)?.write === 'insert'
-  }
-
-  private follow(call: Call): void {
-    const target = this.documents.targetOf(call)
-    if (target === undefined || target.write === 'update') return
-    const { name, write } = target
-    this.writers.set(name, (this.writers.get(name) ?? new Set<Call>()).add(call))
-    const before = this.origins.get(name)
-    const isThere = before !== undefined && before.write !== 'delete' && before.call.wouldBeRefused === undefined
-    if (write === 'insert' ? isThere : write === 'put' && call.creators.length > 0) return
-    this.origins.set(name, { call, write, isDeleted: write === 'delete' || before?.isDeleted === true })
   }
 
   private mutatorOf({ name }: Target, among: readonly Call[]): Call | undefined {
@@ -231,23 +174,19 @@ export class Creators {
   private foundAmong(mutators: readonly Call[], target: Target): string[] {
     const mutator = this.mutatorOf(target, mutators)
     if (mutator !== undefined) return [mutator.id]
-    return mutators
-      .filter(call => call.created === undefined && this.ids.isNamedBy(call, target.id))
-      .map(({ id }) => id)
+    return mutators.filter(call => call.created === undefined && names(call, target)).map(({ id }) => id)
   }
 
-  private async correctQueued(): Promise<void> {
-    const { documents, host } = this
-    const calls = [...this.queued]
-    this.queued.clear()
-    const waiting = this.hasMutators ? host.undecided() : []
-    const mutators = waiting.filter(call => this.ofApp.has(call))
-    const targets = calls.map(call => documents.targetOf(call)!)
+  private async correct(calls: readonly Call[]): Promise<void> {
+    const { life, host } = this
+    const waiting = this.hasMutators ? life.state.undecided.all : []
+    const mutators = waiting.filter(call => call.isOfApp)
+    const targets = calls.map(call => call.target!)
     // If the copy cannot be read, the likely creator stays.
     const committed = await this.committedAmong(calls).catch(() => undefined)
     // A mutator may create what the copy lacks, or delete what it has.
     const unclear = calls.filter((call, i) => (call.creators.length === 0) === !committed?.has(targets[i]!))
-    if (unclear.length > 0 && mutators.length > 0) await host.runBefore(new Set(unclear))
+    if (unclear.length > 0 && mutators.length > 0) await host.bases.runBefore(new Set(unclear))
     const foreign = calls.filter(({ isOwn }) => !isOwn)
     const bases = foreign.length > 0 ? await this.storedBases(foreign) : undefined
     const positions = new Map(waiting.map((call, at) => [call, at]))
@@ -256,11 +195,10 @@ export class Creators {
       const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
       const [target, likely] = [targets[i]!, call.creators]
       const isReplaced = before.length > 0 && likely.some(id => byId.get(id)?.created?.has(target.name))
-      const isCommitted = committed?.has(target) && !this.onShown.has(call) && !isReplaced
+      const isCommitted = committed?.has(target) && !call.isOnShown && !isReplaced
       const found = isCommitted ? [] : likely.length > 0 ? likely : this.foundAmong(before, target)
       const creators = bases?.get(call.id)?.creators ?? found
       const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
-      this.unsettled.delete(call)
       if ((creators.length === likely.length && !isForOthers) || call.isDecided) return undefined
       call.defaults.base = { ...call.defaults.base, creators }
       const stored = host.saveDefaults(call)
@@ -268,14 +206,16 @@ export class Creators {
       if (creators.length === 0) call.defaults.era++
       return stored
     })
+    life.dispatch({ type: 'creator checked', drafts: calls })
     await Promise.all(saving)
+    life.dispatch({ type: 'creator recorded', drafts: calls })
   }
 
   /** An outdated page shows its last rows, so its user knows only those documents of the copy. */
   private async committedAmong(calls: readonly Call[]): Promise<ReadonlyMap<Target, unknown>> {
     const { documents } = this
     const targets = (isSeen: boolean): Target[] =>
-      calls.filter(call => this.onSeen.has(call) === isSeen).map(call => documents.targetOf(call)!)
+      calls.filter(call => call.isOnSeen === isSeen).map(call => call.target!)
     const reads = [documents.read(targets(true), readMs), documents.read(targets(false), readMs, 'readable')]
     return new Map((await Promise.all(reads)).flatMap(found => [...found]))
   }

@@ -2,28 +2,15 @@
 import { isHarmonyError } from '../../base/errors.ts'
 import { readOptions } from '../../core-ports/options.ts'
 import type { Backend } from '../../core-ports/ports.ts'
-import type {
-  CollectionLayer,
-  DocumentRef,
-  DraftDocuments,
-  DraftedWrite,
-  Fields,
-} from '../../database/collection-layer.ts'
+import type { CollectionLayer, DocumentRef, DraftDocuments, Fields } from '../../database/collection-layer.ts'
 import { parseBuiltIn } from '../built-in.ts'
-import type { Call } from '../draft.ts'
-
-export interface Target extends DocumentRef {
-  readonly write: DraftedWrite
-  /** As `DraftDocuments.nameOf`. */
-  readonly name: string
-}
+import type { Target } from '../life/state.ts'
 
 type Layer = Pick<CollectionLayer<unknown>, 'declared' | 'draftDocuments'>
 
 export class DeviceDocuments {
   private readonly core: Backend
   private readonly layer: Layer | undefined
-  private readonly targets = new WeakMap<Call, Target | undefined>()
 
   constructor(core: Backend, layer: Layer | undefined) {
     this.core = core
@@ -45,11 +32,6 @@ export class DeviceDocuments {
   }
 
   /** Undefined unless it is a draft of `db.draft`. */
-  targetOf(call: Call): Target | undefined {
-    if (!this.targets.has(call)) this.targets.set(call, this.targetIn(call.mutator, call.args))
-    return this.targets.get(call)
-  }
-
   targetIn(mutator: string, argument: unknown): Target | undefined {
     const builtIn = parseBuiltIn(mutator)
     const key = builtIn && this.keyOf(builtIn.collection)

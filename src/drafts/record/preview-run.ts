@@ -1,16 +1,22 @@
 /** What the preview of a draft records: its defaults, and the documents that it creates. */
+
+import type { DocumentRef } from '../../database/collection-layer.ts'
 import type { TransactionDefaults } from '../../database/transaction/defaults.ts'
-import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
+import { absent, hasFailed, withLostId } from '../life/machine.ts'
+import type { State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
-import type { Dependencies } from './dependencies.ts'
 import { Inheritance } from './inheritance.ts'
 
 export interface RecordingHost {
   readonly elsewhere: DraftsElsewhere | undefined
   /** `Outbox.id` */
   readonly outbox: Uint8Array
-  readonly dependencies: Dependencies
+  readonly state: Readonly<State<Call>>
+  /** As `DraftDocuments.nameOf`. */
+  nameOf(document: DocumentRef): string
+  /** As `Creators.onPreview`. */
+  onPreview(call: Call): void
 }
 
 export class PreviewRun {
@@ -27,15 +33,29 @@ export class PreviewRun {
 
   /** Call it before the mutator. */
   begin(defaults: TransactionDefaults): void {
-    const { elsewhere, outbox, dependencies } = this.host
-    const { mutator, stored } = this.call
-    const shared = parseBuiltIn(mutator) ? undefined : stored && elsewhere?.sharedIds?.(outbox, stored.serial)
-    const target = dependencies.documents.targetOf(this.call)
+    const { call, host } = this
+    const { isOfApp, stored, target } = call
+    const shared = isOfApp ? stored && host.elsewhere?.sharedIds?.(host.outbox, stored.serial) : undefined
     const created = new Set(target?.write === 'insert' ? [target.name] : [])
     this.created = created
-    dependencies.creators.onPreview(this.call, created)
-    defaults.onCreated = (collection, id) => created.add(dependencies.documents.known.nameOf({ collection, id }))
-    this.takeDefaults = this.call.defaults.lend(defaults, this.inheritance, shared)
+    call.attempted = created
+    host.onPreview(call)
+    defaults.onCreated = (collection, id) => created.add(host.nameOf({ collection, id }))
+    this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
+  }
+
+  /** D24. Call it when the run has read the draft's document. @throws ABSENT if it is another one. */
+  assertCreated(): void {
+    const { state } = this.host
+    const { creators, target } = this.call
+    for (const id of creators) {
+      const creator = state.drafts.get(id)
+      if (hasFailed(state, id) || creator?.created === null)
+        throw absent('the draft that creates its document fails').cause
+      if (target === undefined || creator?.created?.has(target.name) !== false) continue
+      // A put would bring back a document whose generated id is lost.
+      if (creator.isOfApp && creator.defaults.some(value => value === target.id)) throw withLostId(target).cause
+    }
   }
 
   /** Returns false if the run has to be repeated, with this object. */

@@ -1,55 +1,38 @@
-/**
- * The ids that schemas have drawn for the previews of drafts, and the later drafts that name them.
- *
- * D23  A draft that names an id which the commit of an earlier draft has not stored is refused. The
- *      device reads the documents after that commit, so this holds for hosts of any release.
- */
+/** The ids that schemas have drawn for the previews of drafts, and which of them are lost (D23). */
 
-import { keyText } from '../../base/key-map.ts'
-import type { DocumentRef } from '../../database/collection-layer.ts'
+import { HarmonyError } from '../../base/errors.ts'
 import { groupOf, idsOf } from '../../database/transaction/defaults.ts'
 import { details, detailsIn } from '../../database/transaction/pairing.ts'
 import type { Call } from '../draft.ts'
+import { namedBy } from '../life/machine.ts'
+import type { Machine, ShownId } from '../life/state.ts'
+import type { DraftsElsewhere } from '../send/channel.ts'
+import { comparable, leavesOf } from './arguments.ts'
 import type { DeviceDocuments } from './device-documents.ts'
-
-/** An id, and the document in which it was shown. */
-export interface ShownId extends DocumentRef {
-  readonly value: unknown
-  /** Among the `namesIn` of a draft that names it. */
-  readonly name: unknown
-  /** A host of 0.4 may give it to another document. These checksums of fields tell which it is. */
-  readonly parts: readonly number[] | undefined
-}
 
 const readMs = 15_000
 
-const comparable = (value: unknown): unknown => (value instanceof Uint8Array ? keyText(value) : value)
-
 /** A shorter id, such as that of a counter, may be in an argument by chance. */
-export const isDistinct = (value: unknown): boolean => `${comparable(value)}`.length >= 6
-
-/** Longer bytes are content. */
-const idBytesMax = 64
-
-export function leavesOf(value: unknown, found = new Set<unknown>()): Set<unknown> {
-  if (typeof value !== 'object' || value === null) return found.add(value)
-  if (ArrayBuffer.isView(value)) return value.byteLength > idBytesMax ? found : found.add(comparable(value))
-  const isList = Array.isArray(value) || value instanceof Map || value instanceof Set
-  for (const part of isList ? value : Object.entries(value)) leavesOf(part, found)
-  return found
-}
+const isDistinct = (value: unknown): boolean => `${comparable(value)}`.length >= 6
 
 export class ShownIds {
+  private readonly life: Machine<Call>
   private readonly documents: DeviceDocuments
-  private readonly names = new WeakMap<Call, ReadonlySet<unknown>>()
+  private readonly elsewhere: DraftsElsewhere | undefined
+  /** The collections of which the app has heard that they lose ids. */
+  private readonly reported = new Set<string>()
+  /** Resolves when the lookups so far have ended. Never rejects. */
+  settled: Promise<unknown> = Promise.resolve()
 
-  constructor(documents: DeviceDocuments) {
+  constructor(life: Machine<Call>, documents: DeviceDocuments, elsewhere: DraftsElsewhere | undefined) {
+    this.life = life
     this.documents = documents
+    this.elsewhere = elsewhere
   }
 
-  /** @param isByPosition The host assigns ids by position. */
-  of({ defaults }: Call, isByPosition: boolean): ShownId[] {
-    const { documents } = this
+  of({ defaults }: Call): ShownId[] {
+    const { documents, elsewhere } = this
+    const isByPosition = elsewhere?.assignsByPosition?.() === true
     const writes = defaults.wereShown ? defaults.writes : []
     const needed = isByPosition ? detailsIn(writes.map(write => ({ ...write, group: groupOf(write) }))) : []
     return writes.flatMap((write, at) => {
@@ -64,23 +47,42 @@ export class ShownIds {
       const ids = idsOf(write).filter(({ path }) => write.ids !== undefined || path[0] === key)
       return ids.map(({ value }) => {
         const name = isDistinct(value) ? comparable(value) : documents.known.nameOf({ collection, id: value })
-        return { collection, id, value, name, parts }
+        const isUnique = isDistinct(value) && parts === undefined
+        return { collection, id, value, name, parts, isUnique, isDrawnAgain: elsewhere?.isSharedId?.(value) === false }
       })
     })
   }
 
-  /** The values in its argument, and the name of its document. */
-  namesIn(call: Call): ReadonlySet<unknown> {
-    if (!this.names.has(call)) this.names.set(call, leavesOf(call.argument()).add(this.documents.targetOf(call)?.name))
-    return this.names.get(call)!
+  /** Finds the ids that these commits lack, and tells the machine. @throws The errors of the core. */
+  async lostBy(committed: readonly Call[]): Promise<ShownId[]> {
+    let shown = committed.flatMap(call => this.of(call))
+    if (shown.length > 0 && !this.documents.hasCopy) {
+      // A guest has to ask its host, and derived ids are seldom lost.
+      const byName = new Map(shown.map(one => [one.name, one]))
+      const named = new Set(this.life.state.undecided.all.flatMap(call => namedBy(call, byName)))
+      shown = shown.filter(one => named.has(one) || one.isDrawnAgain)
+    }
+    const lost = shown.length === 0 ? [] : await this.lostAmong(shown)
+    this.life.dispatch({ type: 'looked up', lost })
+    return lost
   }
 
-  isNamedBy(call: Call, id: unknown): boolean {
-    return this.namesIn(call).has(comparable(id))
+  lookUp(asked: readonly ShownId[]): void {
+    const answer = (lost: ShownId[]) => this.life.dispatch({ type: 'looked up', lost, asked })
+    const lookup = this.lostAmong(asked).then(answer, () => answer([]))
+    this.settled = this.settled.then(() => lookup)
+  }
+
+  /** For a lost id that a draft names. The app gets it once for each collection. */
+  adviceOn({ collection, isDrawnAgain }: ShownId): HarmonyError | undefined {
+    if (!isDrawnAgain || this.reported.has(collection)) return undefined
+    this.reported.add(collection)
+    const message = `the host draws the ids in "${collection}" again, so later drafts cannot name them; pass such an id to its mutator as an argument`
+    return new HarmonyError('ABSENT', message)
   }
 
   /** Call it when reads see the commit of their drafts. @throws The errors of the core. */
-  async lostAmong(ids: readonly ShownId[]): Promise<ShownId[]> {
+  private async lostAmong(ids: readonly ShownId[]): Promise<ShownId[]> {
     const nameOf = (one: ShownId): string => this.documents.known.nameOf(one)
     const stored = await this.documents.read([...new Map(ids.map(one => [nameOf(one), one])).values()], readMs)
     const found = new Map([...stored].map(([one, document]) => [nameOf(one), { document, values: leavesOf(document) }]))

@@ -13,7 +13,7 @@ const freedBytesMin = 1024
 
 /** Whether a draft behind this one frees space. @throws The errors of the core. */
 export async function holdsUpDeletion(id: string, core: Backend, host: PreviewHost): Promise<boolean> {
-  const calls = host.undecided()
+  const calls = host.state.undecided.all
   const later = calls.slice(calls.findIndex(call => call.id === id) + 1)
   const ids = new Set(later.map(call => call.id))
   const writeOf = ({ mutator }: Call) => parseBuiltIn(mutator)?.write

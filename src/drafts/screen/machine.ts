@@ -37,7 +37,7 @@ import type { CoreOp, CoreSnapshot } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
 import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import { isDenial } from '../../database/live-result.ts'
-import { inSerialOrder, type Serial } from '../ordered-calls.ts'
+import { inSerialOrder, type Serial } from '../life/ordered.ts'
 import type { KnownRows, Loaded } from './known-rows.ts'
 
 /** Where the committed rows come from. */

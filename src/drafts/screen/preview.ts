@@ -19,7 +19,6 @@ import { RangeSet } from '../../core-ports/range-set.ts'
 import { hasPassed, type Watermark } from '../../core-ports/serial-gaps.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { parseBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import { PreviewRun, type RecordingHost } from '../record/preview-run.ts'
@@ -43,8 +42,6 @@ export interface PreviewHost extends RecordingHost {
   saveDefaults(call: Call): Promise<void>
   /** `Draft.wouldBeRefused` of some drafts has changed. */
   onForeseen(): void
-  /** The drafts that are undecided, in order. */
-  undecided(): readonly Call[]
   /** A database like the real one, over another core. */
   over(core: TransactionCore): Pick<Database, 'transaction'>
 }
@@ -68,8 +65,6 @@ const runMs = 2000
 const ofTheStore: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'CLOSED', 'STORAGE_LOST']
 /** A mutator that awaits only its transaction ends this soon after it. */
 const endMs = 500
-/** Calls whose mutator has not returned yet. They are not run again before it does. */
-const hanging = new WeakSet<Call>()
 
 /** One run of a draft. */
 interface Step {
@@ -80,7 +75,7 @@ interface Step {
   readonly refusal?: DraftRefusal | undefined
   /** The names of the documents that an insert or a mutator has created. */
   readonly created?: Iterable<string> | null | undefined
-  /** As `Creators.putBy`. */
+  /** The name of the document that a put may create. Its run does not tell. */
   readonly put?: string | undefined
   /** The era of the defaults with which the draft ran. */
   readonly era: number
@@ -227,7 +222,7 @@ export class Preview {
     // The ids of a guest follow from the serial.
     if (elsewhere !== undefined) await call.added.catch(() => {})
     const { era } = call.defaults
-    if (hanging.has(call) || host.awaitsBase(call)) trace.reach = 'none'
+    if (call.isHanging || host.awaitsBase(call)) trace.reach = 'none'
     if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era }
     let running: Promise<unknown> | undefined
     let own: CoreTransaction | undefined
@@ -246,7 +241,7 @@ export class Preview {
             call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call))),
           )
           await running
-          host.dependencies.assertCreated(call)
+          record.assertCreated()
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },
@@ -257,8 +252,10 @@ export class Preview {
         if (retries > 0 && (await endsWithin(this.state.clock, endMs, Promise.resolve(running))))
           return await this.run(call, host, retries - 1)
         trace.reach = 'none'
-        hanging.add(call)
-        const end = () => void hanging.delete(call)
+        call.isHanging = true
+        const end = (): void => {
+          call.isHanging = false
+        }
         Promise.resolve(running).then(end, end)
       }
       if (isHarmonyError(error) && ofTheStore.includes(error.code)) throw error
@@ -272,7 +269,7 @@ export class Preview {
     // What a mutator makes of other data that this device lacks cannot be known.
     const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))
     if (isGuess) trace.doubt()
-    if (isGuess && parseBuiltIn(call.mutator) === undefined) ops = []
+    if (isGuess && call.isOfApp) ops = []
     if (!record.end(ops.length > 0 ? 'shown' : refusal ? 'refused' : 'unknown'))
       return this.run(call, host, retries, record)
     if (!call.defaults.isSaved) {
@@ -281,6 +278,7 @@ export class Preview {
       if (!call.isOwn) this.saving.push(saving)
     }
     if (ops.length === 0) return { call, trace, ops, refusal, era }
-    return { call, trace, ops, refusal, era, created: call.created, put: host.dependencies.creators.putBy(call) }
+    const put = call.target?.write === 'put' && !call.isOnSeen ? call.target.name : undefined
+    return { call, trace, ops, refusal, era, created: call.created, put }
   }
 }

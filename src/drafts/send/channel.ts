@@ -6,20 +6,9 @@
 import type { Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { FilledDefaults } from '../../database/transaction/defaults.ts'
+import type { Outcome } from '../life/state.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import type { SharedIds } from '../record/inheritance.ts'
-
-/** The version of a draft's commit and its encoded result, or why the draft was refused. */
-export type Outcome = { readonly version: string; readonly result?: Uint8Array | undefined } | Refusal
-
-export interface Refusal {
-  readonly reason: string
-  readonly cause: unknown
-  /** With it, the sender first tries to renumber the draft. No later one has left. */
-  readonly watermark?: number | undefined
-  /** No draft of this outbox can be committed. */
-  readonly isOfOutbox?: boolean
-}
 
 /** What the previews of a draft have written. */
 export interface DraftRecord {

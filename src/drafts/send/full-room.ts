@@ -4,7 +4,7 @@
  */
 import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { Refusal } from './channel.ts'
+import type { Refusal } from '../life/state.ts'
 
 /** Not a full disk, which deletions cannot pass either. */
 export const isFullRoom = (error: unknown): boolean =>

@@ -5,12 +5,15 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Call } from '../draft.ts'
+import { holdOf } from '../life/machine.ts'
+import type { Hold, State } from '../life/state.ts'
 import { hiddenName, type Outbox } from '../outbox/outbox.ts'
 import { limitOf } from '../refusal.ts'
 
 interface HoldupOptions {
   readonly core: Pick<Backend, 'clock'>
   readonly outbox: Pick<Outbox, 'isHolderAlive'>
+  readonly room?: string | undefined
   readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
 }
 
@@ -21,18 +24,33 @@ const turnMs = 15_000
 
 export class Holdups {
   private readonly options: HoldupOptions
-  private readonly undecided: () => readonly Call[] | undefined
-  /** Drafts that this tab could not send when it was their turn: the id, and the code or limit. */
+  private readonly state: Readonly<State<Call>>
+  /** The reports that are made or due: the id of the draft, and the code or limit. */
   private readonly held = new Set<string>()
 
-  /** @param undecided Returns undefined once the database is closed. */
-  constructor(options: HoldupOptions, undecided: () => readonly Call[] | undefined) {
+  constructor(options: HoldupOptions, state: Readonly<State<Call>>) {
     this.options = options
-    this.undecided = undecided
+    this.state = state
   }
 
-  /** As `SenderEvents.onHeld`. */
-  readonly onHeld = (id: string, why?: HarmonyError, isHeld = () => true): void => {
+  private undecided(): readonly Call[] | undefined {
+    return this.state.database === 'open' ? this.state.undecided.all : undefined
+  }
+
+  /** The other holds end by themselves, or show in the status. */
+  onHeld(call: Call, hold: Hold): void {
+    const isHeld = (): boolean => holdOf(this.state, call) === hold
+    if (hold === 'away') this.onFailing(call.id, away(this.options.room), isHeld)
+    else if (hold === 'unconfirmed') this.onFailing(call.id, unconfirmed(), isHeld)
+    else if (hold === 'unknown') this.onFailing(call.id)
+  }
+
+  /**
+   * This draft is next, and all others wait until it can be sent, perhaps by another tab.
+   * @param why Undefined: its mutator is not known here.
+   * @param isHeld Whether this is still the reason. Default: it is.
+   */
+  onFailing(id: string, why?: HarmonyError, isHeld = () => true): void {
     const { core, onEvent } = this.options
     const reason = `${id} ${limitOf(why) ?? why?.code}`
     if (onEvent === undefined || this.held.has(reason)) return
@@ -44,8 +62,8 @@ export class Holdups {
     })
   }
 
-  /** As `SenderEvents.onWaiting`. */
-  readonly onWaiting = (): Cancel => {
+  /** Another tab may be sending. Call the result when it is this one's turn. */
+  onWaiting(): Cancel {
     const { core, onEvent, outbox } = this.options
     let next: string | undefined
     let hasAnswered = false
@@ -66,6 +84,15 @@ export class Holdups {
     return () => cancel()
   }
 }
+
+const away = (room: string | undefined): HarmonyError =>
+  new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
+
+const unconfirmed = (): HarmonyError =>
+  new HarmonyError(
+    'TIMEOUT',
+    'it was made in a tab whose login is pending, or whose storage fails; sign in there, free some space, or close that tab',
+  )
 
 const silent =
   'drafts cannot be sent yet: another tab of this browser is sending one, and does not answer; show that tab, or close it'

@@ -9,21 +9,23 @@
  */
 
 import type { Database, Transaction } from '../../api/types.ts'
-import { type InContext, inScope } from '../../base/async-context.ts'
+import { inScope } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
-import { type InnerCall, isOwnConflict } from '../../database/transaction/inner-writes.ts'
+import { isOwnConflict } from '../../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../built-in.ts'
+import type { Call } from '../draft.ts'
+import type { Outcome } from '../life/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { Inheritance } from '../record/inheritance.ts'
-import type { KeptDefaults } from '../record/kept-defaults.ts'
 import { refusalOf } from '../refusal.ts'
-import { type Batch, type Delivery, type DraftChannel, duringMerge, type Outcome, untraceable } from './channel.ts'
+import { type Batch, type Delivery, type DraftChannel, duringMerge, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
+import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
 
 /** A transaction takes no further draft after one of these, which keeps it far from its limits. */
@@ -42,12 +44,7 @@ interface PeerOptions {
   readonly core: Pick<Backend, 'clock' | 'statusSnapshot'>
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
-  readonly events: {
-    defaultsOf(draft: StoredDraft): KeptDefaults
-    contextOf(draft: StoredDraft): InContext
-    innerCallOf(draft: StoredDraft): InnerCall | undefined
-    argumentOf(draft: StoredDraft, receiver: 'here'): Promise<unknown>
-  }
+  readonly life: Pick<SentDrafts, 'state' | 'argumentOf'>
 }
 
 /** One run of the function of a transaction. */
@@ -139,7 +136,7 @@ export class PeerChannel implements DraftChannel {
     const { core } = this.options
     const { tx } = attempt
     // It writes for the caller of its draft, not for whatever has woken the sender.
-    tx.inner = offered.length === 1 ? this.options.events.innerCallOf(offered[0]!.draft) : undefined
+    tx.inner = offered.length === 1 ? this.callOf(offered[0]!.draft).inner : undefined
     const first = offered[0]!.draft.serial
     const { found, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
     // The merge has begun after these drafts were taken up.
@@ -157,7 +154,7 @@ export class PeerChannel implements DraftChannel {
     const totals = new TotalSteps(tx)
     const endMs = core.clock.now() + batchMax.ms
     for (const { draft } of deliveries) {
-      await this.options.events.contextOf(draft)(() => inScope(tx.body, () => this.run(attempt, draft)))
+      await this.callOf(draft).inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break
@@ -169,16 +166,16 @@ export class PeerChannel implements DraftChannel {
   }
 
   private async run(attempt: Attempt, draft: StoredDraft): Promise<void> {
-    const { events, mutators, outbox } = this.options
+    const { life, mutators, outbox } = this.options
     const { tx } = attempt
     tx.hasReadVersions = false
     tx.defaults.reset()
     tx.defaults.timerKey = timerKeys(draft.id)
     const inheritance = this.inheritances.get(draft) ?? new Inheritance()
     this.inheritances.set(draft, inheritance)
-    const takeDefaults = events.defaultsOf(draft).lend(tx.defaults, inheritance)
+    const takeDefaults = this.callOf(draft).defaults.lend(tx.defaults, inheritance)
     // Decoded for each attempt, because a mutator may change what it gets.
-    const argument = await events.argumentOf(draft, 'here')
+    const argument = await life.argumentOf(draft, 'here')
     tx.assertOpen()
     attempt.running = Promise.resolve(mutators.get(draft.mutator)!(tx, argument))
     await attempt.running
@@ -187,6 +184,13 @@ export class PeerChannel implements DraftChannel {
     tx.writes.assertNotRefused()
     outbox.assertTurn?.()
     if (!takeDefaults() || (tx.hasReadVersions && attempt.count > 0)) throw rerun
+  }
+
+  private callOf({ id }: StoredDraft): Call {
+    const call = this.options.life.state.drafts.get(id)
+    // This tab has lost the outbox lock while it was frozen.
+    if (call === undefined) throw new HarmonyError('TIMEOUT', 'another tab has decided this draft', { retryable: true })
+    return call
   }
 
   /** After a transaction that has not committed: narrows its error down to one draft. */

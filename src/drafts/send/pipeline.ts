@@ -12,65 +12,40 @@
 import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasBase } from '../built-in.ts'
+import type { Call } from '../draft.ts'
+import { gate, type Status } from '../life/machine.ts'
+import type { Decision, Machine, Outcome, Refusal } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { codeOf } from '../refusal.ts'
-import {
-  type DraftChannel,
-  type DraftRecord,
-  type Outcome,
-  type Refusal,
-  type SendWindow,
-  windowOfOne,
-} from './channel.ts'
+import { type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { gaveWay, isFullRoom } from './full-room.ts'
 
-export interface Decision {
-  readonly draft: StoredDraft
-  readonly outcome: Outcome
-}
-
-export interface Dependent extends Decision {
-  readonly outcome: Refusal
-}
-
-/** How drafts depend on earlier ones (D23, D24). */
-export interface DraftOrder {
-  /** Why the outcomes so far refuse this draft. */
-  refusalOf(draft: StoredDraft, mayHaveRun: boolean): Refusal | undefined
-  /** Until then, a refusal may follow from a creator, or a lost id, that is only likely. */
-  untilSettled(): Promise<void>
-  /** The result says of each next draft whether it may leave before earlier ones are decided. */
-  gate(inFlight: readonly StoredDraft[], canRecall: boolean): (draft: StoredDraft) => boolean
-  /** The later drafts that these outcomes refuse. @param sent No draft after it has left. */
-  dependentsOf(decisions: readonly Decision[], sent: number): Promise<readonly Dependent[]>
-}
-
-export interface PipelineEvents {
+/** The machine, and the reads and writes that the pipeline has to await. */
+export interface SentDrafts extends Machine<Call> {
   /** These are next. Another tab may not have announced them, or what it has shown of others. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
-  onSending(drafts: readonly StoredDraft[], isSending: boolean): void
   /** The argument for a run here, or for a host with a newer schema version. */
   argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
   /** As `Outbox.renumber`. Returns false if the drafts have to keep their serials. */
   renumber(from: number, after: number): Promise<boolean>
   /** Whether a later draft frees space in the room (D27). */
   holdsUpDeletion(draft: StoredDraft): Promise<boolean>
+  /** Resolves when the reads have ended for which a draft is `recording`. */
+  untilSettled(): Promise<void>
   /** Stores what later drafts need of these. Never rejects. */
-  onLeaving(drafts: readonly StoredDraft[]): Promise<unknown>
-  /** The outbox has stored these. */
-  onDecided(decisions: readonly Decision[]): void
+  passBasesOn(decisions: readonly Decision[]): Promise<unknown>
+  /** The later drafts that these outcomes refuse. @param sent No draft after it has left. */
+  dependentsOf(decisions: readonly Decision[], sent: number): Promise<readonly Decision<Refusal>[]>
 }
 
 export interface PipelineHost {
   readonly outbox: Outbox
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
-  readonly events: PipelineEvents
-  readonly order: DraftOrder
+  readonly life: SentDrafts
   recordOf(draft: StoredDraft): DraftRecord
-  maySend(draft: StoredDraft): boolean
   /** The last attempt has failed. One draft finds out whether that is over. */
   isProbing(): boolean
   onProgress(): void
@@ -157,17 +132,18 @@ export class Pipeline {
     while (this.hasRoom(channel.window)) {
       if (queue.length - flights.length < channel.window.drafts && this.isWoken) await this.read()
       if (queue.length === flights.length) return
-      if (flights.length === 0 && this.refusalOf(queue[0]!) !== undefined) await host.order.untilSettled()
-      const refusal = flights.length === 0 ? this.refusalOf(queue[0]!) : undefined
-      if (refusal !== undefined)
-        return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: refusal } })
+      while (this.first?.type === 'recording') await host.life.untilSettled()
+      const { first } = this
+      if (first?.type === 'doomed')
+        return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: first.refusal } })
       const isSingle = host.isProbing() || (queue.length > 1 && (await host.outbox.hasOlderUser?.()))
       const window = isSingle ? windowOfOne : channel.window
       const drafts = this.hasRoom(window)
         ? this.nextBatch(window, channel.recall !== undefined && !this.hasRecalled)
         : []
-      if (drafts.length === 0) return
-      this.send(channel, drafts)
+      if (drafts.length > 0) this.send(channel, drafts)
+      // The first draft may have become doomed while this waited for the outbox.
+      else if ((this.first?.type ?? 'held') === 'held') return
     }
   }
 
@@ -184,37 +160,42 @@ export class Pipeline {
     const found = await this.host.outbox.drafts(after)
     const known = this.queue.length
     for (const draft of found) if (draft.reason === undefined && draft.serial > after) this.queue.push(draft)
-    await this.host.events.onRead(this.queue.slice(known))
+    await this.host.life.onRead(this.queue.slice(known))
   }
 
-  private refusalOf(draft: StoredDraft): Refusal | undefined {
-    return this.host.maySend(draft) ? this.host.order.refusalOf(draft, draft.serial <= this.reached) : undefined
+  /** The status of the first draft, unless that is in flight. */
+  private get first(): Status | undefined {
+    return this.flights.length === 0 ? this.gate(false)(this.queue[0]!) : undefined
+  }
+
+  private gate(canRecall: boolean): (next: StoredDraft) => Status {
+    const inFlight = this.queue.slice(0, this.flights.length)
+    return gate(this.host.life.state, { inFlight, attempted: this.reached, canRecall })
   }
 
   private nextBatch(window: SendWindow, canRecall: boolean): StoredDraft[] {
-    const mayFollow = this.host.order.gate(this.queue.slice(0, this.flights.length), canRecall)
+    const statusOf = this.gate(canRecall)
     const batch: StoredDraft[] = []
     let bytes = 0
     for (const draft of this.queue.slice(this.flights.length, this.flights.length + window.drafts)) {
       bytes += draft.args.length
-      if (!this.host.maySend(draft) || (batch.length > 0 && bytes > window.bytes)) break
-      if (this.refusalOf(draft) !== undefined || !mayFollow(draft)) break
+      if ((batch.length > 0 && bytes > window.bytes) || statusOf(draft).type !== 'ready') break
       batch.push(draft)
     }
     return batch
   }
 
   private send(channel: DraftChannel, drafts: readonly StoredDraft[]): void {
-    const { outbox, events } = this.host
+    const { outbox, life } = this.host
     outbox.assertTurn?.()
-    events.onSending(drafts, true)
+    life.dispatch({ type: 'sent', drafts, attempted: this.reached })
     const before = this.flights.at(-1)
     const answers = channel.send({
       deliveries: drafts.map(draft => ({
         draft,
         isRepeated: draft.serial <= this.reached,
         isNew: this.host.newSerials.areUnsent(draft.serial, this.reached),
-        withBase: hasBase(draft.mutator) ? () => events.argumentOf(draft, 'newer') : undefined,
+        withBase: hasBase(draft.mutator) ? () => life.argumentOf(draft, 'newer') : undefined,
         record: () => this.host.recordOf(draft),
       })),
       predecessor: before?.draft.serial ?? 0,
@@ -253,7 +234,7 @@ export class Pipeline {
   private async giveWay(channel: DraftChannel, full: unknown): Promise<unknown> {
     const first = this.flights[0]!
     await this.answered()
-    if (!(await this.host.events.holdsUpDeletion(first.draft))) return full
+    if (!(await this.host.life.holdsUpDeletion(first.draft))) return full
     this.host.outbox.assertTurn?.()
     first.answer = { type: 'decided', outcome: gaveWay() }
     await this.store(channel)
@@ -264,7 +245,7 @@ export class Pipeline {
   private async renumber(watermark: number, refusal: Outcome): Promise<void> {
     const first = this.flights[0]!
     assert(first.draft.serial > this.reached, 'a draft that may have run keeps its serial')
-    if (await this.host.events.renumber(first.draft.serial, watermark)) {
+    if (await this.host.life.renumber(first.draft.serial, watermark)) {
       await this.drain()
       this.queue.length = 0
       this.isWoken = true
@@ -273,13 +254,14 @@ export class Pipeline {
 
   /** Stores the outcomes of the first flights, which frees their part of the window. */
   private async store(channel: DraftChannel): Promise<void> {
-    const { outbox, events, watermark } = this.host
+    const { outbox, life, watermark } = this.host
     const decisions: Decision[] = []
     for (const { draft, answer } of this.flights) {
       if (answer.type !== 'decided') break
       decisions.push({ draft, outcome: answer.outcome })
     }
-    await events.onLeaving(decisions.map(({ draft }) => draft))
+    await life.passBasesOn(decisions)
+    life.dispatch({ type: 'answered', decisions })
     // If one was executed, its effect has to replace its preview. A member's replica may be behind.
     if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
       await watermark.catchUp()
@@ -291,7 +273,8 @@ export class Pipeline {
           : outbox.refuse(draft, outcome.reason, codeOf(outcome.cause)),
       ),
     )
-    events.onDecided([...decisions.filter((_, i) => writes[i]!.status === 'fulfilled'), ...dependents])
+    const stored = decisions.filter((_, i) => writes[i]!.status === 'fulfilled')
+    life.dispatch({ type: 'decided', decisions: [...stored, ...dependents] })
     const failure = writes.find(write => write.status === 'rejected')
     const count = failure === undefined ? writes.length : writes.indexOf(failure)
     this.flights.splice(0, count)
@@ -304,10 +287,10 @@ export class Pipeline {
   }
 
   /** Stores their refusals, and takes them out of the pipeline. No draft runs before that. */
-  private async refuseDependents(channel: DraftChannel, decisions: readonly Decision[]): Promise<Dependent[]> {
+  private async refuseDependents(channel: DraftChannel, decisions: readonly Decision[]): Promise<Decision[]> {
     const { host, flights, queue } = this
     const sent = flights.at(-1)!.draft.serial
-    const found = await host.order.dependentsOf(decisions, Math.max(sent, this.reached))
+    const found = await host.life.dependentsOf(decisions, Math.max(sent, this.reached))
     const dependents = new Map(found.map(one => [one.draft.id, one]))
     if (flights.some(({ draft, answer }) => dependents.has(draft.id) && answer.type === 'pending')) {
       this.hasRecalled = true
@@ -316,7 +299,7 @@ export class Pipeline {
     }
     for (const { draft, answer } of flights) if (answer.type === 'decided') dependents.delete(draft.id)
     const refused = [...dependents.values()]
-    await storeRefusals(host.outbox, refused, stored => host.events.onDecided(stored))
+    await storeRefusals(host.outbox, host.life, refused)
     for (let at = queue.length - 1; dependents.size > 0 && at >= 0; at--) {
       if (!dependents.delete(queue[at]!.id)) continue
       queue.splice(at, 1)
@@ -333,18 +316,18 @@ export class Pipeline {
   private async drain(): Promise<void> {
     await this.answered()
     const drafts = this.flights.splice(0).map(({ draft }) => draft)
-    if (drafts.length > 0) this.host.events.onSending(drafts, false)
+    if (drafts.length > 0) this.host.life.dispatch({ type: 'returned', drafts })
   }
 }
 
 /**
  * Call it while no tab can send these drafts. It rejects if this tab loses the outbox lock.
- * @param onFailure Gets the refusals that were stored all the same.
+ * The machine then hears of the refusals that were stored all the same.
  */
 export async function storeRefusals(
   outbox: Outbox,
-  refused: readonly Dependent[],
-  onFailure: (stored: readonly Dependent[]) => void,
+  life: Machine<Call>,
+  refused: readonly Decision<Refusal>[],
 ): Promise<void> {
   outbox.assertTurn?.()
   const writes = refused.map(({ draft, outcome }) => outbox.refuse(draft, outcome.reason, codeOf(outcome.cause)))
@@ -353,7 +336,7 @@ export async function storeRefusals(
     await Promise.all(writes)
     outbox.assertTurn?.()
   } catch (error) {
-    onFailure(refused.filter((_, i) => results[i]!.status === 'fulfilled'))
+    life.dispatch({ type: 'decided', decisions: refused.filter((_, i) => results[i]!.status === 'fulfilled') })
     throw error
   }
 }

@@ -1,5 +1,6 @@
 /**
- * Decides when drafts are sent. `pipeline.ts` sends them during one hold of the outbox lock.
+ * Takes the outbox lock, and tries again after failures. `pipeline.ts` sends during one hold of the
+ * lock, as many drafts as `../life/machine.ts` calls ready.
  *
  *   state     meaning                                          next
  *   idle      nothing to send, or the cluster cannot write     locking, when woken
@@ -17,21 +18,21 @@
  */
 
 import type { Database, Transaction } from '../../api/types.ts'
-import type { InContext } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
-import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import type { Cancel, Random } from '../../platform.ts'
+import { isCutOff } from '../life/machine.ts'
+import type { Reach } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
-import { hiddenName, type Outbox, type StoredDraft } from '../outbox/outbox.ts'
-import type { KeptDefaults } from '../record/kept-defaults.ts'
+import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { limitOf } from '../refusal.ts'
 import type { DraftChannel, DraftsElsewhere } from './channel.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
+import type { Holdups } from './holdups.ts'
 import { PeerChannel } from './peer-channel.ts'
-import { type DraftOrder, Pipeline, type PipelineEvents } from './pipeline.ts'
+import { Pipeline, type SentDrafts } from './pipeline.ts'
 
 const backoff = { minMs: 100, maxMs: 30_000 } as const
 /** A peer times out while it catches up with its leader, and nothing wakes it when it has. */
@@ -50,32 +51,14 @@ const silentRetries = 5
 /** What the application gave; only it knows the type of the argument. */
 export type AnyMutator = (tx: Transaction, args: unknown) => unknown
 
-/** Hears what becomes of the drafts that are sent here. */
-export interface SenderEvents extends PipelineEvents {
-  /** Called after `onSending`. */
-  defaultsOf(draft: StoredDraft): KeptDefaults
-  contextOf(draft: StoredDraft): InContext
-  innerCallOf(draft: StoredDraft): InnerCall | undefined
-  /**
-   * This draft is next, and all others wait until it can be sent, perhaps by another tab.
-   * @param why Undefined: its mutator is not known here.
-   * @param isHeld Whether this is still the reason. Default: it is.
-   */
-  onHeld(id: string, why?: HarmonyError, isHeld?: () => boolean): void
-  /** Another tab may be sending. Call the result when it is this one's turn. */
-  onWaiting(): Cancel
-  /** `Sender.isCutOff` has changed. */
-  onReach(): void
-}
-
 export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
   readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot' | 'isPeer'>
   readonly outbox: Outbox
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
-  readonly events: SenderEvents
-  readonly order: DraftOrder
+  readonly life: SentDrafts
+  readonly holdups: Holdups
   /** Undefined: here. */
   readonly elsewhere: DraftsElsewhere | undefined
   /** The drafts are for this room. Undefined: for the database, in whichever room it is. */
@@ -87,37 +70,17 @@ type State =
   | { readonly type: 'sending'; readonly pipeline: Pipeline }
   | { readonly type: 'backoff'; readonly cancel: Cancel }
 
-/**
- * Where a draft would be committed now. `away`: outside of the room of the drafts. `alone`: in this
- * database, which needs no other peer.
- */
-type Reach = 'nowhere' | 'away' | 'alone' | 'room'
-
-const away = (room: string | undefined): HarmonyError =>
-  new HarmonyError('NOT_MEMBER', `it waits until this database is a member of the room "${room}"`)
-
-const unconfirmed = (): HarmonyError =>
-  new HarmonyError(
-    'TIMEOUT',
-    'it was made in a tab whose login is pending, or whose storage fails; sign in there, free some space, or close that tab',
-  )
-
 export class Sender {
   private options: SenderOptions
   readonly watermark: ExecutedWatermark
   private readonly unsubscribe: () => void
   private state: State = { type: 'idle' }
-  private reach: Reach = 'nowhere'
   /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
   private kept: { readonly channel: DraftChannel; attempted: number } | undefined
   /** Since a draft was last decided, or the cluster came back. */
   private retries = 0
   /** The limit or the code of the last failure. */
   private obstacle: string | undefined
-  /** How many calls of `between` wait for the drafts in flight. */
-  private waiting = 0
-  /** The locks that drafts have named (D23, D25). */
-  private readonly openings = new Map<string, 'awaited' | 'released'>()
   /** Set when the first draft is made here. */
   private floor: number | undefined
 
@@ -125,25 +88,15 @@ export class Sender {
     this.options = options
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
     this.unsubscribe = options.core.subscribe(({ cluster }) => {
-      const { reach: before, isCutOff: wasCutOff } = this
-      this.reach = reachOf(cluster, options.room)
-      if (this.reach === before) return
+      const reach = reachOf(cluster, options.room)
+      if (reach === options.life.state.reach) return
       this.kept = undefined
-      if (this.isCutOff !== wasCutOff) options.events.onReach()
-      if (this.reach === 'nowhere') return
+      options.life.dispatch({ type: 'reach', reach })
+      if (reach === 'nowhere') return
       if (cluster.health === 'ok' && this.watermark.reached === undefined) void this.watermark.catchUp()
       this.retries = 0
       this.wake()
     })
-  }
-
-  /** No draft can be sent until the cluster changes. */
-  get isCutOff(): boolean {
-    return this.reach === 'nowhere' || this.reach === 'away'
-  }
-
-  get isAlone(): boolean {
-    return this.reach === 'alone'
   }
 
   /** A new draft needs a greater serial (D15). */
@@ -165,17 +118,18 @@ export class Sender {
   wake(): void {
     const { state } = this
     if (state.type === 'sending') state.pipeline.wake()
-    else if ((state.type === 'idle' || state.type === 'backoff') && this.reach !== 'nowhere') void this.run()
+    else if ((state.type === 'idle' || state.type === 'backoff') && this.options.life.state.reach !== 'nowhere')
+      void this.run()
   }
 
   /** Runs `work` while no draft is being sent, here or in another tab. */
   async between(work: () => Promise<void>): Promise<void> {
-    this.waiting++
+    const { life, outbox } = this.options
+    life.dispatch({ type: 'pause' })
     try {
-      await this.options.outbox.exclusively(work)
+      await outbox.exclusively(work)
     } finally {
-      this.waiting--
-      this.wake()
+      life.dispatch({ type: 'resume' })
     }
   }
 
@@ -198,9 +152,9 @@ export class Sender {
   }
 
   private async run(): Promise<void> {
-    const { core, outbox, events } = this.options
+    const { core, outbox, holdups } = this.options
     this.enter({ type: 'locking' })
-    const hasTurn = events.onWaiting()
+    const hasTurn = holdups.onWaiting()
     const pipeline = this.newPipeline()
     try {
       await outbox.exclusively(() => {
@@ -226,15 +180,9 @@ export class Sender {
     return new Pipeline({
       ...this.options,
       watermark: this.watermark,
-      maySend: draft =>
-        this.state.type !== 'stopped' &&
-        this.waiting === 0 &&
-        !this.isCutOff &&
-        this.knows(draft) &&
-        !this.isUnconfirmed(draft),
       recordOf: draft => ({
         hasMutator: this.options.mutators.has(draft.mutator),
-        writes: this.options.events.defaultsOf(draft).writes,
+        writes: this.options.life.state.drafts.get(draft.id)?.defaults.writes ?? [],
       }),
       isProbing: this.isProbing,
       onProgress: () => {
@@ -245,7 +193,7 @@ export class Sender {
 
   /** Call it under the lock. @throws What keeps a draft from being decided now. */
   private async send(pipeline: Pipeline): Promise<void> {
-    const { outbox, elsewhere, events, room } = this.options
+    const { outbox, elsewhere, life } = this.options
     try {
       const attempted = await outbox.attempted()
       if (this.kept?.attempted !== attempted)
@@ -260,43 +208,17 @@ export class Sender {
       if (pipeline.next !== undefined && isHarmonyError(error)) this.report(pipeline.next, error)
       throw error
     }
-    const { next } = pipeline
-    if (next === undefined) return
-    if (this.reach === 'away') events.onHeld(next.id, away(room), () => this.reach === 'away')
-    // Another tab may run the code that knows this name. A change that it makes wakes this one.
-    else if (!this.knows(next)) events.onHeld(next.id)
-    else if (this.isUnconfirmed(next)) {
-      events.onHeld(next.id, unconfirmed(), () => this.isUnconfirmed(next))
-      if (!this.openings.has(next.opening!)) void this.awaitOpening(next.opening!)
-    }
-  }
-
-  private isUnconfirmed({ opening }: StoredDraft): boolean {
-    return opening !== undefined && this.openings.get(opening) !== 'released'
-  }
-
-  private async awaitOpening(name: string): Promise<void> {
-    const { openings } = this
-    openings.set(name, 'awaited')
-    await this.options.outbox.openings?.released(name)
-    if (this.state.type === 'stopped') return
-    // A pipeline that runs may have read the drafts before their opening refused them.
-    await this.between(async () => void openings.set(name, 'released')).catch(() => openings.delete(name))
-  }
-
-  private knows({ mutator }: StoredDraft): boolean {
-    const { elsewhere, mutators } = this.options
-    return elsewhere === undefined ? mutators.has(mutator) : mutator !== hiddenName
+    if (pipeline.next !== undefined) life.dispatch({ type: 'stalled', id: pipeline.next.id })
   }
 
   private report({ id }: StoredDraft, error: HarmonyError): void {
-    const { events } = this.options
+    const { holdups, life } = this.options
     const limit = limitOf(error)
     const obstacle = limit ?? error.code
     this.obstacle = obstacle
-    if (permanent.includes(error.code)) events.onHeld(id, error)
+    if (permanent.includes(error.code)) holdups.onFailing(id, error)
     else if (limit !== undefined || this.retries >= silentRetries)
-      events.onHeld(id, error, () => this.obstacle === obstacle && !this.isCutOff)
+      holdups.onFailing(id, error, () => this.obstacle === obstacle && !isCutOff(life.state))
   }
 }
 

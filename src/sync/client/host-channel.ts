@@ -16,6 +16,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
 import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/built-in.ts'
+import type { Outcome } from '../../drafts/life/state.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import {
@@ -23,7 +24,6 @@ import {
   type Delivery,
   type DraftChannel,
   duringMerge,
-  type Outcome,
   type SendWindow,
   untraceable,
   windowOfOne,

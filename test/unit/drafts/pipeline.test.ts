@@ -4,9 +4,10 @@ import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { nodeRandom as random } from '../../../platform/node/host.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
+import type { Outcome } from '../../../src/drafts/life/state.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
-import type { Batch, DraftsElsewhere, Outcome } from '../../../src/drafts/send/channel.ts'
+import type { Batch, DraftsElsewhere } from '../../../src/drafts/send/channel.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const committed = { version: '00000000000001' }

@@ -1,0 +1,531 @@
+/** Performs the effects of `life/machine.ts`, on the outbox, the records, the sender and the screen. */
+
+import type { Database, DatabaseEvent, Draft } from '../api/types.ts'
+import { createDatabase } from '../assembly/create-database.ts'
+import { unreachable } from '../base/assert.ts'
+import { databaseClosed, HarmonyError } from '../base/errors.ts'
+import { hexEncode } from '../base/hex.ts'
+import { randomBytes } from '../base/random.ts'
+import { filled } from '../core-ports/encoding/blobs.ts'
+import { endsWithin } from '../core-ports/pause.ts'
+import type { Backend } from '../core-ports/ports.ts'
+import { timeoutClock } from '../core-ports/timeout-clock.ts'
+import type { SpaceAccess } from '../database/collection-layer.ts'
+import type { LayersAbove } from '../database/layers-above.ts'
+import { untilShown } from '../database/live-query-registry.ts'
+import { innerCall } from '../database/transaction/inner-writes.ts'
+import type { Cancel, Random } from '../platform.ts'
+import { parseVersion } from '../raft-group/versioned.ts'
+import { builtInMutators } from './built-in.ts'
+import { Call, type CallHost } from './draft.ts'
+import { byDocument, dependentsOf, step, withdrawal } from './life/machine.ts'
+import { serialOf } from './life/ordered.ts'
+import { type Decision, type Effect, type Input, type Refusal, State, type Trace } from './life/state.ts'
+import type { FormerDrafts } from './outbox/former-drafts.ts'
+import { NewSerials } from './outbox/new-serials.ts'
+import { hiddenName, type NewDraft, type OpeningLock, type Outbox, type StoredDraft } from './outbox/outbox.ts'
+import { decodeArgument, encodeArgument } from './record/arguments.ts'
+import { Bases, isOld } from './record/bases.ts'
+import { Creators } from './record/creators.ts'
+import { DeviceDocuments } from './record/device-documents.ts'
+import { ShownIds } from './record/shown-ids.ts'
+import { codeOf } from './refusal.ts'
+import { firstEdits } from './screen/first-edits.ts'
+import { holdsUpDeletion } from './screen/freed-space.ts'
+import type { PreviewHost } from './screen/preview.ts'
+import { Screen } from './screen/screen.ts'
+import type { DraftsElsewhere } from './send/channel.ts'
+import { Holdups } from './send/holdups.ts'
+import { type SentDrafts, storeRefusals } from './send/pipeline.ts'
+import { type AnyMutator, Sender, type SenderOptions } from './send/sender.ts'
+
+export interface DraftsOptions {
+  readonly db: Pick<Database, 'transaction' | 'live'>
+  readonly core: Backend
+  /** The database closes it. */
+  readonly outbox: Outbox
+  readonly mutators: Readonly<Record<string, AnyMutator>>
+  readonly collections: LayersAbove['collections']
+  readonly random: Random
+  readonly elsewhere?: DraftsElsewhere | undefined
+  /** The database closes them. */
+  readonly former?: FormerDrafts | undefined
+  /** The room for which the database was opened. */
+  readonly room?: string | undefined
+  /** As `OpenOptions.offline`. */
+  readonly offline?: boolean | undefined
+  /** As `OpenOptions.onEvent`. */
+  readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
+}
+
+/** How long a committed draft waits for live results: one of their functions may never return. */
+const shownMs = 3_000
+/** `close` gives up sending if no draft is decided in this time. */
+const closingMs = 2_000
+/** It does not grow, because a veto is lost if the page ends before it is stored. */
+const retryMs = 1_000
+
+export class DraftDriver implements SentDrafts {
+  readonly state = new State<Call>()
+  readonly sender: Sender
+  readonly creators: Creators
+  screen: Screen | undefined
+  private readonly options: DraftsOptions
+  /** The list of drafts may have changed, or whether they can be sent. */
+  private readonly onChange: () => void
+  private readonly newSerials: NewSerials
+  private readonly holdups: Holdups
+  private readonly ids: ShownIds
+  private readonly bases: Bases
+  private readonly callHost: CallHost
+  private readonly previewHost: PreviewHost
+  private readonly timers = new Set<Cancel>()
+  private lock: OpeningLock | undefined
+  /** Resolves when the defaults that previews have drawn so far are stored. */
+  private saved: Promise<unknown> = Promise.resolve()
+  /** Resolves when the writes of the vetoes so far have ended. */
+  private vetoing: Promise<unknown> = Promise.resolve()
+  /** Resolves when the drafts that wait for Blobs have been handed to the outbox. */
+  private unread: Promise<void> | undefined
+
+  constructor(options: DraftsOptions, stored: readonly StoredDraft[], onChange: () => void) {
+    this.options = options
+    this.onChange = onChange
+    const { db, core, outbox, collections, elsewhere, room } = options
+    const names = collections?.declared.map(({ name }) => name) ?? []
+    const mutators = new Map<string, AnyMutator>([...builtInMutators(names), ...Object.entries(options.mutators)])
+    const documents = new DeviceDocuments(core, collections)
+    const editOf = collections?.draftTargets(name => this.screen?.mayBeDrafted(name) === true)
+    const lastFound = stored.reduce((last, { serial }) => Math.max(last, serial), 0)
+    const [newSerials, holdups] = [new NewSerials(outbox, lastFound), new Holdups(options, this.state)]
+    const saveDefaults = (call: Call) => this.saveDefaults(call)
+    this.newSerials = newSerials
+    this.holdups = holdups
+    this.ids = new ShownIds(this, documents, elsewhere)
+    this.sender = new Sender({ db, core, outbox, newSerials, mutators, life: this, holdups, elsewhere, room })
+    this.callHost = {
+      dismiss: call => this.dismiss(call),
+      withdraw: call => this.withdraw(call),
+      isSendable: mutator => (elsewhere === undefined ? mutators.has(mutator) : mutator !== hiddenName),
+      targetIn: (mutator, argument) => documents.targetIn(mutator, argument),
+      editOf: call => call.target && editOf!(call.target.collection, call.target.write, call.argument()),
+      idsShownBy: call => this.ids.of(call),
+    }
+    const previewed = collections && {
+      ...collections,
+      in: (space: SpaceAccess) => collections.in({ ...space, isPreview: true }),
+    }
+    this.previewHost = {
+      watermark: this.sender.watermark,
+      newSerials,
+      mutators,
+      elsewhere,
+      state: this.state,
+      outbox: outbox.id,
+      nameOf: document => documents.known.nameOf(document),
+      onPreview: call => this.creators.onPreview(call),
+      awaitsBase: call => this.bases.isAwaited(call),
+      argumentOf: call => (isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
+      saveDefaults,
+      onForeseen: onChange,
+      // Transactions use nothing else of a core.
+      over: state =>
+        createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
+    }
+    this.bases = new Bases(this, core, this.previewHost)
+    const shownCreator = (document: string) => this.screen?.creatorOf(document)
+    this.creators = new Creators(this, documents, { outbox, bases: this.bases, shownCreator, saveDefaults })
+    const confirming = elsewhere?.confirmOwner?.()
+    if (confirming !== undefined) this.dispatch({ type: 'user pending' })
+    void confirming?.then(cause => this.dispatch({ type: 'user', refusal: cause && { reason: cause.message, cause } }))
+    for (const one of stored) this.dispatch({ type: 'read', draft: this.callOf(one, false), stored: one })
+    this.bases.keepMissing()
+  }
+
+  dispatch(input: Input<Call>): void {
+    const { state } = this
+    const { size } = state.drafts
+    const events: DatabaseEvent[] = []
+    for (const effect of step(state, input)) this.perform(effect, events)
+    if (state.drafts.size !== size || input.type === 'reach') this.onChange()
+    // Last, because the app may answer with a draft.
+    for (const event of events) this.options.onEvent?.(event)
+  }
+
+  private perform(effect: Effect<Call>, events: DatabaseEvent[]): unknown {
+    switch (effect.type) {
+      case 'listed':
+        return this.onListed(effect.draft)
+      case 'numbered':
+        return this.onNumbered(effect.draft)
+      case 'kept':
+        return effect.draft.onKept?.()
+      case 'sending':
+        effect.draft.become(effect.draft.phase.type === 'sent' ? 'sending' : 'kept')
+        return this.onChange()
+      case 'left':
+        return this.onLeft(effect.draft)
+      case 'pass base on':
+        return this.bases.passOn(effect.drafts, effect.run)
+      case 'take base out':
+        return this.bases.takeOut(effect.draft, effect.run)
+      case 'refused':
+        return this.onRefused(effect.draft, effect.refusal, effect.isNews ? events : [])
+      case 'show':
+        return this.show(effect.drafts, effect.version, effect.isReadable)
+      case 'store vetoes':
+        return this.storeVetoes(effect.drafts)
+      case 'retry vetoes':
+        return this.after(retryMs, () => this.dispatch({ type: 'veto due', drafts: effect.drafts }))
+      case 'trace': {
+        const trace = () => this.trace(effect.drafts, effect.where)
+        return effect.isRetry ? this.after(retryMs, trace) : trace()
+      }
+      case 'look up':
+        return this.ids.lookUp(effect.ids)
+      case 'lost id named': {
+        const error = this.ids.adviceOn(effect.id)
+        return error && events.push({ type: 'error', error })
+      }
+      case 'held':
+        return this.holdups.onHeld(effect.draft, effect.hold)
+      case 'await opening':
+        return this.awaitOpening(effect.name)
+      case 'lock':
+      case 'unlock':
+        this.lock?.release()
+        this.lock = effect.type === 'lock' ? this.options.outbox.openings?.lock() : undefined
+        return
+      case 'wake':
+        return this.sender.wake()
+      default:
+        return unreachable(effect)
+    }
+  }
+
+  openScreen(): Screen {
+    this.screen = new Screen(this.options.core, this.previewHost, this.options.collections?.layoutOf)
+    for (const call of this.state.undecided.all) this.showAgain(call)
+    return this.screen
+  }
+
+  /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
+  make(mutator: string, argument: unknown): Draft {
+    if (this.state.database !== 'open') throw databaseClosed()
+    const { core, random, elsewhere, collections } = this.options
+    elsewhere?.assertOwner()
+    const args = encodeArgument(argument)
+    const call = new Call(this.callHost, { id: hexEncode(randomBytes(random, 16)), mutator, args }, true)
+    call.inner = innerCall(core)?.report()
+    this.creators.describe(call, true)
+    this.dispatch({ type: 'made', draft: call })
+    const run = this.previewHost.mutators.get(mutator)
+    if (run && collections)
+      this.screen?.overlay.add(call, () => firstEdits(run, call.argument(), collections.declared, elsewhere?.who()))
+    return call
+  }
+
+  /** Takes a draft that the outbox has, whether this tab knows it or not. */
+  find(stored: StoredDraft, how: 'read' | 'heard'): void {
+    const known = this.state.drafts.get(stored.id)
+    const draft = known ?? this.callOf(stored, true)
+    this.dispatch({ type: how, draft, stored })
+    if (known !== undefined) {
+      const { era } = known.defaults
+      known.defaults.read(stored.defaults)
+      this.showDefaults(known, era)
+    } else if (draft.stored !== undefined) {
+      this.newSerials.add(stored.serial)
+      void this.bases.expect(draft, this.options.outbox)?.then(() => this.showAgain(draft))
+    }
+  }
+
+  private callOf(stored: StoredDraft, isNew: boolean): Call {
+    const call = new Call(this.callHost, stored, false)
+    call.defaults.read(stored.defaults)
+    if (stored.reason === undefined) this.creators.describe(call, isNew)
+    return call
+  }
+
+  private async dismiss({ id, stored }: Call): Promise<void> {
+    if (stored !== undefined && this.state.drafts.has(id)) await this.options.outbox.remove(stored, undefined)
+    if (this.state.drafts.has(id)) this.dispatch({ type: 'dropped', id })
+  }
+
+  /** @throws CONFLICT, and the errors of the outbox. */
+  private async withdraw(call: Call): Promise<void> {
+    await call.kept
+    await this.sender.between(async () => {
+      const { outbox } = this.options
+      const drafts = await outbox.drafts()
+      const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
+      if (stored === undefined || call.isDecided || (await outbox.attempted()) >= stored.serial)
+        throw new HarmonyError(
+          'CONFLICT',
+          `${call.mutator} was sent already, so it cannot be withdrawn; wait for its result, and undo it with another write`,
+        )
+      // Other tabs do not announce the bases that they store.
+      for (const draft of drafts) if (draft.reason === undefined) this.find(draft, 'read')
+      await this.bases.settled
+      await this.refuseAll(await this.dependentsOf([{ draft: stored, outcome: withdrawal }], 0))
+      await this.bases.takeOut(call)
+      outbox.assertTurn?.()
+      await outbox.remove(stored, undefined)
+      this.dispatch({ type: 'dropped', id: call.id })
+    })
+    await this.bases.readAgainAfter(call)
+  }
+
+  /**
+   * Drafts that are being stored are stored; what is being sent is sent again after the next start.
+   */
+  async close(last?: SenderOptions['db']): Promise<void> {
+    const { state } = this
+    const { core, outbox, former, elsewhere, offline } = this.options
+    if (state.database !== 'open') return
+    this.dispatch({ type: 'closing' })
+    const settling = state.undecided.size > 0 ? elsewhere?.settleOwner?.(closingMs) : undefined
+    // The constructor has asked first, so the machine knows the user after this.
+    if (settling !== undefined) await settling.then(elsewhere!.confirmOwner)
+    if (last !== undefined && offline === true && state.reach === 'alone' && state.undecided.size > 0)
+      await this.finish(last)
+    this.sender.stop()
+    this.dispatch({ type: 'closed' })
+    for (const cancel of this.timers) cancel()
+    if (this.unread !== undefined) await this.unread
+    await this.creators.checks.settled
+    if (state.suspects.size > 0) await endsWithin(core.clock, closingMs, this.untilVetoed())
+    await this.bases.settled
+    await this.saved
+    await Promise.all([outbox.close(), former?.close()])
+    for (const call of state.drafts.values()) call.leave()
+  }
+
+  /**
+   * D13  With `offline`, a database that is alone commits its drafts when it closes. It may be
+   *      opened next for a room or a host, which have other outboxes, and get only its data.
+   */
+  private async finish(db: SenderOptions['db']): Promise<void> {
+    const { undecided } = this.state
+    const sending = Promise.allSettled(undecided.all.map(({ kept }) => kept)).then(() => this.sender.finish(db))
+    for (let left = Number.POSITIVE_INFINITY; undecided.size < left; ) {
+      left = undecided.size
+      if (await endsWithin(this.options.core.clock, closingMs, sending)) return
+    }
+  }
+
+  async onRead(drafts: readonly StoredDraft[]): Promise<void> {
+    const { drafts: calls, ofApp } = this.state
+    for (const draft of drafts) this.find(draft, 'read')
+    if (ofApp.size === 0 || drafts.every(({ id }) => calls.get(id)?.isOwn)) return
+    for (const draft of await this.options.outbox.drafts()) calls.get(draft.id)?.defaults.read(draft.defaults)
+  }
+
+  async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {
+    const call = this.state.drafts.get(id)
+    if (call === undefined || (receiver === 'here' && !isOld(call))) return decodeArgument(args)
+    await this.bases.complete(call, this.options.outbox)
+    return this.bases.withBase(call)
+  }
+
+  async renumber(from: number, after: number): Promise<boolean> {
+    const { outbox, elsewhere } = this.options
+    const isSharedId = elsewhere?.isSharedId
+    if (isSharedId !== undefined) {
+      // D9: a host would derive other ids than those on the screen, which later drafts may name.
+      const drafts = (await outbox.drafts()).filter(({ serial }) => serial >= from)
+      for (const draft of drafts) this.find(draft, 'read')
+      if (drafts.some(({ id }) => this.state.drafts.get(id)?.defaults.some(isSharedId))) return false
+    }
+    outbox.assertTurn?.()
+    for (const draft of await outbox.renumber(from, after)) this.find(draft, 'read')
+    return true
+  }
+
+  async holdsUpDeletion({ id }: StoredDraft): Promise<boolean> {
+    await this.untilSettled()
+    return holdsUpDeletion(id, this.options.core, this.previewHost)
+  }
+
+  async untilSettled(): Promise<void> {
+    do await Promise.all([this.creators.checks.settled, this.ids.settled])
+    while (this.state.unsettled > 0)
+  }
+
+  passBasesOn(decisions: readonly Decision[]): Promise<unknown> {
+    const groups = byDocument(this.state, this.callsOf(decisions))
+    return Promise.all([...groups].flatMap(([run, calls]) => this.bases.passOn(calls, run)))
+  }
+
+  async dependentsOf(decisions: readonly Decision[], sent: number): Promise<Decision<Refusal>[]> {
+    const commits = decisions.filter(({ outcome }) => 'version' in outcome)
+    const lost = await this.ids.lostBy(this.callsOf(commits))
+    if (commits.length === decisions.length && lost.length === 0) return []
+    do await this.untilSettled()
+    while (this.state.unsettled > 0)
+    return dependentsOf(this.state, decisions, lost, sent)
+  }
+
+  private callsOf(decisions: readonly Decision[]): Call[] {
+    return decisions.flatMap(({ draft }) => this.state.drafts.get(draft.id) ?? [])
+  }
+
+  private onListed(call: Call): void {
+    if (call.isOwn) this.store(call)
+    if (call.base === 'reading') this.bases.keep(call)
+    if (call.creator === 'likely') this.creators.checks.add(call)
+    this.showAgain(call)
+  }
+
+  private store(draft: Call): void {
+    const { id, mutator, bytes: args } = draft
+    const adding = this.add({ id, mutator, args, ...(this.lock && { opening: this.lock.name }) })
+    adding.then(
+      stored => {
+        this.dispatch({ type: 'read', draft, stored })
+        this.sender.wake()
+      },
+      cause => {
+        const reason = `it could not be stored: ${cause.message}`
+        this.dispatch({ type: 'not stored', draft, refusal: { reason, cause } })
+      },
+    )
+    // Its argument may be an id that an earlier draft has drawn.
+    draft.onAdding(Promise.all([adding, this.saved]).then(() => {}))
+  }
+
+  /** Drafts reach the outbox in the order of their calls, also if the Blobs of one take time. */
+  private add(draft: NewDraft): Promise<StoredDraft> {
+    const add = () => this.options.outbox.add(draft, this.sender.serialFloor(this.options.random))
+    const [before, reading] = [this.unread, filled(draft.args)]
+    if (before === undefined && reading === undefined) return add()
+    const added = Promise.all([before, reading]).then(() => ({ stored: add() }))
+    const last = Promise.allSettled([before, added]).then(() => {
+      if (this.unread === last) this.unread = undefined
+    })
+    this.unread = last
+    return added.then(({ stored }) => stored)
+  }
+
+  private onNumbered(call: Call): void {
+    const { undecided } = this.state
+    this.newSerials.add(serialOf(call))
+    // A write under the former serial of a renumbered draft may have come too late.
+    const { written } = call.defaults
+    if (written !== undefined) this.options.outbox.keepDefaults(call.stored!, written).catch(() => {})
+    // Its first serial moves a draft only if another tab has added one meanwhile.
+    if (undecided.size > 1 && undecided.added.has(call)) this.screen?.onDraft(call, 'waiting', false)
+    this.onChange()
+  }
+
+  private onLeft(call: Call): void {
+    const version = call.phase.type === 'committed' ? parseVersion(call.phase.outcome.version) : undefined
+    call.foresee(undefined)
+    this.creators.onDecided(call)
+    // Without drafts, a preview costs nothing, so there is no reason to put it off.
+    this.screen?.onDraft(call, version ?? 'gone', this.state.undecided.size === 0)
+  }
+
+  private onRefused(call: Call, refusal: Refusal, events: DatabaseEvent[]): void {
+    // Until then, an edit of its id means the drafted document (D24). An app that answers the
+    // refusal with an edit means the other one.
+    const gone = (refusal.code ?? codeOf(refusal.cause)) === 'EXISTS' ? this.screen?.untilGone(call) : undefined
+    const shown = gone && endsWithin(this.options.core.clock, shownMs, gone)
+    call.refuse(refusal, shown)
+    this.onChange()
+    if (shown !== undefined) void shown.then(() => this.options.onEvent?.({ type: 'refused', draft: call.shown }))
+    else events.push({ type: 'refused', draft: call.shown })
+  }
+
+  /** The drafts stay listed until live results show their commits. The sender does not wait. */
+  private async show(drafts: readonly Call[], version: string, isReadable: boolean): Promise<void> {
+    const { core } = this.options
+    const untilMs = timeoutClock(core.clock).now() + shownMs
+    let shown = untilShown(core, version, untilMs)
+    if (shown !== undefined && !isReadable)
+      shown = this.sender.watermark.catchUp(shownMs).then(() => untilShown(core, version, untilMs))
+    if (shown !== undefined) await shown
+    for (const call of drafts) call.announce()
+    this.dispatch({ type: 'shown', drafts })
+  }
+
+  private async trace(drafts: readonly Call[], where: Trace['where']): Promise<void> {
+    const found = await Promise.all([this.sender.watermark.last(where), this.options.outbox.attempted()]).then(
+      ([watermark, attempted]) => ({ ...watermark, where, attempted }),
+      () => undefined,
+    )
+    this.dispatch({ type: 'traced', drafts, found })
+  }
+
+  /** Until that succeeds, the sender refuses these drafts when it is their turn. */
+  private storeVetoes(drafts: readonly Call[]): void {
+    const store = async (): Promise<void> => {
+      const attempted = await this.options.outbox.attempted()
+      const unsent = drafts.filter(call => !call.isDecided && serialOf(call) > attempted)
+      await this.refuseAll(unsent.map(({ stored, veto }) => ({ draft: stored!, outcome: veto!.refusal })))
+    }
+    // No tab sends those of another user, and the page may be gone before it gets the outbox lock.
+    const isOtherUser = drafts.every(({ veto }) => codeOf(veto!.refusal.cause) === 'UNAUTHORIZED')
+    const storing = (isOtherUser ? store() : this.sender.between(store)).then(
+      () => this.dispatch({ type: 'veto stored', drafts }),
+      () => this.dispatch({ type: 'veto failed', drafts }),
+    )
+    this.vetoing = this.vetoing.then(() => storing)
+  }
+
+  private async untilVetoed(): Promise<void> {
+    await Promise.allSettled([...this.state.suspects].map(({ added }) => added))
+    if ([...this.state.suspects].some(({ veto }) => veto === undefined)) await this.untilSettled()
+    await this.vetoing
+  }
+
+  /** Call it while no tab can send these drafts. */
+  private async refuseAll(decisions: readonly Decision<Refusal>[]): Promise<void> {
+    await storeRefusals(this.options.outbox, this, decisions)
+    this.dispatch({ type: 'decided', decisions })
+  }
+
+  private async awaitOpening(name: string): Promise<void> {
+    await this.options.outbox.openings?.released(name)
+    if (this.state.database === 'closed') return
+    // A pipeline that runs may have read the drafts before their opening refused them.
+    await this.sender
+      .between(async () => this.dispatch({ type: 'opening released', name }))
+      .catch(() => this.dispatch({ type: 'opening failed', name }))
+  }
+
+  /** Never rejects. If they cannot be stored, they hold until this database is closed. */
+  private saveDefaults(call: Call): Promise<void> {
+    const { era } = call.defaults
+    const saving = call.added
+      .then(() => {
+        const stored = call.defaults.save(defaults => this.options.outbox.keepDefaults(call.stored!, defaults))
+        this.dispatch({ type: 'drawn', draft: call })
+        return stored
+      })
+      .then(
+        () => this.showDefaults(call, era),
+        () => {},
+      )
+    this.saved = this.saved.then(() => saving)
+    return saving
+  }
+
+  /** Another tab may have stored other defaults than those that the draft had in this era. */
+  private showDefaults(call: Call, era: number): void {
+    if (call.defaults.era !== era) this.showAgain(call)
+  }
+
+  private showAgain(call: Call): void {
+    if (this.state.undecided.added.has(call)) this.screen?.onDraft(call, 'waiting', true)
+  }
+
+  /** A timer that ends with the database. */
+  private after(ms: number, run: () => void): void {
+    const cancel = this.options.core.clock.after(ms, () => {
+      this.timers.delete(cancel)
+      run()
+    })
+    this.timers.add(cancel)
+  }
+}
