@@ -14,8 +14,8 @@
  */
 
 import { encodeText } from '../../src/base/text.ts'
-import { provideMigratedWrite } from '../../src/collections/inference/loaded.ts'
-import { migratedWrite } from '../../src/collections/inference/migrated-write.ts'
+import { provideOverMigration } from '../../src/collections/inference/loaded.ts'
+import { overMigration } from '../../src/collections/inference/migrated-write.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
@@ -367,7 +367,7 @@ export class SimulatedCluster {
   constructor(seed: number | string, { trace, ...options }: ClusterOptions = {}) {
     // An import would take real time, and the run would not repeat.
     provideTextRules(textRules)
-    provideMigratedWrite(migratedWrite)
+    provideOverMigration(overMigration)
     this.world = new World(seed, options)
     this.world.trace = trace
   }

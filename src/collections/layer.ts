@@ -9,7 +9,8 @@ import { draftDocuments } from './drafted/documents.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
-import { loadMigratedWrite } from './inference/loaded.ts'
+import { AuthorFields } from './inference/author-fields.ts'
+import { loadOverMigration } from './inference/loaded.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
 import { MigrationMemories } from './schema/migration-memory.ts'
@@ -42,12 +43,14 @@ export function layerOf<C extends CollectionDefinitions>(
   const memories = new MigrationMemories()
   const announced = new Map<string, string>()
   const recent = new RecentDocuments()
+  let fields: Uint8Array | undefined
   return {
     declared,
     layoutOf: catalog => rowLayoutOf(catalog, declared),
     draftedArgument: (collection, ...call) =>
       draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
-    fields: () => encodeFields(declared),
+    fields: () => (fields ??= encodeFields(declared)),
+    authorCheck: ofAuthor => new AuthorFields(declared, ofAuthor),
     draftDocuments: draftDocuments(recent),
     draftTargets(mayBeDrafted) {
       recent.start(mayBeDrafted)
@@ -58,7 +61,7 @@ export function layerOf<C extends CollectionDefinitions>(
     },
     async load(hasDrafts) {
       const migratesDrafts = hasDrafts && declared.some(({ version }) => version > 1)
-      await Promise.all([loadTextRules(...declared), migratesDrafts && loadMigratedWrite()])
+      await Promise.all([loadTextRules(...declared), migratesDrafts && loadOverMigration()])
     },
     in(access) {
       const definitions: readonly Definition[] = declared.map(one => ({

@@ -37,6 +37,7 @@ export interface DraftedArgument {
   readonly names?: object
   readonly input?: object
   readonly creators?: readonly string[]
+  readonly claim?: object
 }
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -88,6 +89,15 @@ export interface DraftDocuments {
   ): Promise<readonly (Fields | undefined)[]>
 }
 
+/** Finds the values that one run of a mutator loses, although its author has declared them (D29). */
+export interface AuthorCheck {
+  readonly onWrite: (collection: string, given: unknown, document: unknown, stored?: unknown) => void
+  /** @throws VERSION_MISMATCH if the author's version is not lower. */
+  assertKnown(): void
+  /** @throws VALIDATION if it is, and `migrate` would have kept a value. */
+  assertMigrated(): Promise<void>
+}
+
 /** What each collection of a transaction has for it. */
 export interface DraftedWriter {
   /** Announces a later call of `drafted`, in a transaction that reads one state. */
@@ -109,8 +119,10 @@ export interface CollectionLayer<C> {
   readonly declared: readonly DeclaredCollection[]
   /** @throws VALIDATION, INVALID_KEY */
   draftedArgument(collection: string, write: DraftedWrite, given: readonly unknown[]): DraftedArgument
-  /** Encodes which fields the schemas declare, for a host. */
+  /** Encodes which fields the schemas declare, for a host or another tab. */
   readonly fields: () => Uint8Array
+  /** @param ofAuthor Its `fields`. */
+  authorCheck(ofAuthor: Uint8Array): AuthorCheck
   /**
    * From this call on, the layer remembers the documents that the page has seen last.
    * @param mayBeDrafted Whether a document that is read now may exist only in a preview.

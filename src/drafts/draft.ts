@@ -13,8 +13,10 @@ import type { DraftedArgument, DraftTarget, Fields } from '../database/collectio
 import { unpackOperators } from '../database/drafted-operators.ts'
 import type { InnerCall } from '../database/transaction/inner-writes.ts'
 import { asPassed, hasBase, parseBuiltIn } from './built-in.ts'
+import { type Claim, claimIn, type Inserted } from './life/claims.ts'
 import { isDecided } from './life/machine.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './life/state.ts'
+import { type Author, decodeAuthor } from './outbox/author.ts'
 import type { NewDraft, StoredDraft } from './outbox/outbox.ts'
 import { decodeArgument, leavesOf } from './record/arguments.ts'
 import { KeptDefaults } from './record/kept-defaults.ts'
@@ -47,10 +49,12 @@ export class Call implements Draft, Life {
   readonly isOfApp: boolean
   readonly isSendable: boolean
   readonly target: Target | undefined
+  readonly author: Author | undefined
   stored: StoredDraft | undefined
   phase: Phase = { type: 'storing' }
   base: Life['base']
   creator: Life['creator'] = 'recorded'
+  runner: Life['runner'] = 'any'
   veto: Life['veto']
 
   // What its runs need.
@@ -77,12 +81,15 @@ export class Call implements Draft, Life {
   isOnShown = false
   /** What the last preview of an insert or an app's mutator has created. `null`: a draft fails. */
   created: ReadonlySet<string> | null | undefined
+  /** Of the same preview. */
+  inserted: Inserted = []
   /** What the last preview has created, even if it has failed or is under way. */
   attempted: ReadonlySet<string> | undefined
   /** The mutator of a preview has not returned yet. It is not run again before it does. */
   isHanging = false
 
   private readonly likelyCreators: readonly string[]
+  private readonly likelyClaim: Claim | undefined
   private readonly host: CallHost
   private leaves: ReadonlySet<unknown> | undefined
   private copy: Draft | undefined
@@ -91,7 +98,7 @@ export class Call implements Draft, Life {
   /** Lets `kept` resolve. */
   onKept: (() => void) | undefined
 
-  constructor(host: CallHost, { id, mutator, args }: NewDraft, isOwn: boolean) {
+  constructor(host: CallHost, { id, mutator, args, author }: NewDraft, isOwn: boolean) {
     this.host = host
     this.bytes = args
     this.id = id
@@ -103,6 +110,8 @@ export class Call implements Draft, Life {
     const builtIn = !this.isOfApp && typeof argument === 'object' && (argument as DraftedArgument | null)
     this.args = builtIn ? asPassed(unpackOperators(builtIn)) : argument
     this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
+    this.likelyClaim = builtIn ? claimIn(builtIn) : undefined
+    this.author = author && decodeAuthor(author)
     this.target = host.targetIn?.(mutator, this.args)
     this.edit = host.editOf?.(this)
     this.base = isOwn && this.edit !== undefined && hasBase(mutator) ? 'reading' : 'recorded'
@@ -132,6 +141,11 @@ export class Call implements Draft, Life {
 
   get creators(): readonly string[] {
     return this.defaults.base.creators ?? this.likelyCreators
+  }
+
+  get claim(): Claim | undefined {
+    const claim = this.likelyClaim
+    return claim && this.creators.includes(claim.creator) ? claim : undefined
   }
 
   get names(): ReadonlySet<unknown> {

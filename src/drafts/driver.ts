@@ -3,6 +3,7 @@
 import type { Database, DatabaseEvent, Draft } from '../api/types.ts'
 import { createDatabase } from '../assembly/create-database.ts'
 import { unreachable } from '../base/assert.ts'
+import { equalBytes } from '../base/bytes.ts'
 import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
@@ -10,17 +11,18 @@ import { filled } from '../core-ports/encoding/blobs.ts'
 import { endsWithin } from '../core-ports/pause.ts'
 import type { Backend } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
-import type { SpaceAccess } from '../database/collection-layer.ts'
+import type { AuthorCheck, SpaceAccess } from '../database/collection-layer.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import { untilShown } from '../database/live-query-registry.ts'
 import { innerCall } from '../database/transaction/inner-writes.ts'
 import type { Cancel, Random } from '../platform.ts'
 import { parseVersion } from '../raft-group/versioned.ts'
-import { builtInMutators } from './built-in.ts'
+import { builtInMutators, parseBuiltIn } from './built-in.ts'
 import { Call, type CallHost } from './draft.ts'
-import { byDocument, dependentsOf, step, withdrawal } from './life/machine.ts'
+import { byDocument, dependentsOf, mayHaveDependents, step, withdrawal } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
 import { type Decision, type Effect, type Input, type Refusal, State, type Trace } from './life/state.ts'
+import { encodeAuthor } from './outbox/author.ts'
 import type { FormerDrafts } from './outbox/former-drafts.ts'
 import { NewSerials } from './outbox/new-serials.ts'
 import { hiddenName, type NewDraft, type OpeningLock, type Outbox, type StoredDraft } from './outbox/outbox.ts'
@@ -64,6 +66,8 @@ const shownMs = 3_000
 const closingMs = 2_000
 /** It does not grow, because a veto is lost if the page ends before it is stored. */
 const retryMs = 1_000
+/** D31 */
+const authorMs = 3_000
 
 export class DraftDriver implements SentDrafts {
   readonly state = new State<Call>()
@@ -80,6 +84,8 @@ export class DraftDriver implements SentDrafts {
   private readonly callHost: CallHost
   private readonly previewHost: PreviewHost
   private readonly timers = new Set<Cancel>()
+  /** `StoredDraft.author` of this handle, from its first call of a mutator on. */
+  private author: Uint8Array | undefined
   private lock: OpeningLock | undefined
   /** Resolves when the defaults that previews have drawn so far are stored. */
   private saved: Promise<unknown> = Promise.resolve()
@@ -124,6 +130,7 @@ export class DraftDriver implements SentDrafts {
       outbox: outbox.id,
       nameOf: document => documents.known.nameOf(document),
       onPreview: call => this.creators.onPreview(call),
+      authorCheckOf: call => this.authorCheckOf(call),
       awaitsBase: call => this.bases.isAwaited(call),
       argumentOf: call => (isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults,
@@ -189,6 +196,8 @@ export class DraftDriver implements SentDrafts {
       }
       case 'held':
         return this.holdups.onHeld(effect.draft, effect.hold)
+      case 'await author':
+        return this.after(authorMs, () => this.dispatch({ type: 'author late', draft: effect.draft }))
       case 'await opening':
         return this.awaitOpening(effect.name)
       case 'lock':
@@ -215,7 +224,8 @@ export class DraftDriver implements SentDrafts {
     const { core, random, elsewhere, collections } = this.options
     elsewhere?.assertOwner()
     const args = encodeArgument(argument)
-    const call = new Call(this.callHost, { id: hexEncode(randomBytes(random, 16)), mutator, args }, true)
+    const id = hexEncode(randomBytes(random, 16))
+    const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()
     this.creators.describe(call, true)
     this.dispatch({ type: 'made', draft: call })
@@ -223,6 +233,23 @@ export class DraftDriver implements SentDrafts {
     if (run && collections)
       this.screen?.overlay.add(call, () => firstEdits(run, call.argument(), collections.declared, elsewhere?.who()))
     return call
+  }
+
+  /** A built-in draft has its version and its names in its argument. */
+  private signed(draft: NewDraft): NewDraft {
+    if (parseBuiltIn(draft.mutator) !== undefined) return draft
+    this.author ??= encodeAuthor({ handle: draft.id, fields: this.options.collections?.fields() ?? new Uint8Array() })
+    return { ...draft, author: this.author }
+  }
+
+  otherFieldsOf({ author, isOwn }: Call): Uint8Array | undefined {
+    if (author === undefined || isOwn) return undefined
+    return equalBytes(author.fields, this.options.collections?.fields() ?? new Uint8Array()) ? undefined : author.fields
+  }
+
+  authorCheckOf(call: Call): AuthorCheck | undefined {
+    const fields = this.otherFieldsOf(call)
+    return fields && this.options.collections?.authorCheck(fields)
   }
 
   /** Takes a draft that the outbox has, whether this tab knows it or not. */
@@ -243,6 +270,8 @@ export class DraftDriver implements SentDrafts {
   private callOf(stored: StoredDraft, isNew: boolean): Call {
     const call = new Call(this.callHost, stored, false)
     call.defaults.read(stored.defaults)
+    // The author of a draft from before this opening is most likely the page that was reloaded.
+    if (isNew && call.author !== undefined && this.options.elsewhere === undefined) call.runner = 'author'
     if (stored.reason === undefined) this.creators.describe(call, isNew)
     return call
   }
@@ -360,7 +389,7 @@ export class DraftDriver implements SentDrafts {
   async dependentsOf(decisions: readonly Decision[], sent: number): Promise<Decision<Refusal>[]> {
     const commits = decisions.filter(({ outcome }) => 'version' in outcome)
     const lost = await this.ids.lostBy(this.callsOf(commits))
-    if (commits.length === decisions.length && lost.length === 0) return []
+    if (lost.length === 0 && !mayHaveDependents(this.state, decisions)) return []
     do await this.untilSettled()
     while (this.state.unsettled > 0)
     return dependentsOf(this.state, decisions, lost, sent)
@@ -379,7 +408,7 @@ export class DraftDriver implements SentDrafts {
 
   private store(draft: Call): void {
     const { id, mutator, bytes: args } = draft
-    const adding = this.add({ id, mutator, args, ...(this.lock && { opening: this.lock.name }) })
+    const adding = this.add(this.signed({ id, mutator, args, ...(this.lock && { opening: this.lock.name }) }))
     adding.then(
       stored => {
         this.dispatch({ type: 'read', draft, stored })

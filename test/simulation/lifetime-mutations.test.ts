@@ -38,12 +38,7 @@ const breaches: readonly Breach[] = [
     likely: 'delete-on-an-outdated-page.json',
     needs: ['chosen ids'],
     file: 'src/drafts/record/creators.ts',
-    edits: [
-      [
-        'return creators.length === 0 ? argument : { ...argument, creators: creators.map(({ id }) => id) }',
-        'return argument',
-      ],
-    ],
+    edits: [['if (creators.length === 0) return argument', 'return argument']],
   },
   {
     promise: 'Intent',

@@ -6,9 +6,10 @@
  *   about    'id'     Uint8Array: `Outbox.id`
  *            'sent'   number: the one draft that tabs of 0.3 take for attempted, and overwrite
  *            'last'   number: the last draft in flight. `Outbox.attempted` is the greater of the
- *            two
- *   drafts   serial   { id, mutator, args, reason, code, defaults, opening }, as `StoredDraft`;
- *                     serials come from IndexedDB, which never gives one out again
+ *                     two
+ *            serial   string: the id of a draft that was withdrawn or dismissed (`Outbox.dropped`)
+ *   drafts   serial   { id, mutator, args, reason, code, defaults, opening, author }, as
+ *                     `StoredDraft`; serials come from IndexedDB, which never gives one out again
  *
  * The Web Lock of the same name makes one tab the sender, and the BroadcastChannel of that name
  * tells the others what it did. A connection can end by itself, for example when the browser's
@@ -47,7 +48,7 @@ import { awakeLocks, followAwake } from './awake-locks.ts'
 import { pageLocks } from './page-locks.ts'
 
 interface Schema extends DBSchema {
-  about: { key: 'id' | 'sent' | 'last'; value: Uint8Array | number }
+  about: { key: 'id' | 'sent' | 'last' | number; value: Uint8Array | number | string }
   drafts: { key: number; value: Omit<StoredDraft, 'serial'> }
 }
 
@@ -61,6 +62,8 @@ interface Connection {
 type Message = OutboxChange & { readonly hasMore?: boolean }
 
 const version = 1
+/** Serials follow the clock, at 100 a millisecond. No tab sleeps for these 90 days. */
+const droppedSerials = 100 * 90 * 24 * 3_600_000
 const strict = { durability: 'strict' } as const
 
 /** @throws HarmonyError VERSION_MISMATCH, QUOTA, STORAGE_LOST. */
@@ -200,12 +203,35 @@ class SharedOutbox implements Outbox {
 
   readonly remove = this.grouped(async (db, calls: Parameters<Outbox['remove']>[]) => {
     const ranges = rangesOf(calls.map(([{ serial }]) => serial))
-    await atOnce(db.transaction('drafts', 'readwrite', strict), store =>
-      Promise.all(ranges.map(range => store.delete(range))),
+    const dropped = calls.filter(([, version]) => version === undefined)
+    const transaction = db.transaction(dropped.length > 0 ? ['drafts', 'about'] : ['drafts'], 'readwrite', strict)
+    const note = ({ id, serial }: StoredDraft, store = transaction.objectStore('about')) => [
+      store.put(id, serial),
+      store.delete(IDBKeyRange.upperBound(serial - droppedSerials)),
+    ]
+    await atOnce(transaction, () =>
+      Promise.all([
+        ...ranges.map(range => transaction.objectStore('drafts').delete(range)),
+        ...dropped.flatMap(([draft]) => note(draft)),
+      ]),
     )
-    this.tell(calls.map(([{ id }, version, result]) => ({ type: 'removed', id, version, ...(result && { result }) })))
+    this.tell(
+      calls.map(([{ id }, version, result, inserted]) => ({
+        type: 'removed',
+        id,
+        version,
+        ...(result && { result }),
+        ...(inserted && { inserted }),
+      })),
+    )
     return calls.map((): void => undefined)
   })
+
+  dropped(): Promise<readonly string[]> {
+    // Numbers sort before texts.
+    const serials = IDBKeyRange.upperBound(Number.POSITIVE_INFINITY)
+    return this.use(db => atOnce(db.transaction('about'), store => store.getAll(serials) as Promise<string[]>))
+  }
 
   async attempted(): Promise<number> {
     const [sent = 0, last = 0] = await this.use(db => Promise.all([about(db, 'sent'), about(db, 'last')]))

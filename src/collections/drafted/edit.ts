@@ -8,7 +8,7 @@ import type { Fields } from '../format/layout.ts'
 import { type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../inference/declared-names.ts'
-import { loadMigratedWrite } from '../inference/loaded.ts'
+import { loadOverMigration } from '../inference/loaded.ts'
 import { migrated } from '../inference/migrated-document.ts'
 import type { OldWrite, Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
@@ -72,7 +72,7 @@ export function draftedEdit(
       const based = isOld ? { ...old, base: storedFields(stored, name) } : old
       const update: Update = (one, change) =>
         updateOf(definition, current[definition.key], change, defaults).decide(one)
-      return (await loadMigratedWrite())(definition, based, current, update)
+      return (await loadOverMigration()).migratedWrite(definition, based, current, update)
     })
   return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))
 }

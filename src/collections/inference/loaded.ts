@@ -3,15 +3,15 @@
  * version 1. `open` does that, because the page may be offline when it meets such a draft.
  */
 import { partOf } from '../../database/load-part.ts'
-import type { migratedWrite } from './migrated-write.ts'
+import type { overMigration } from './migrated-write.ts'
 
-const load = partOf(() => import('./migrated-write.ts'), 'migratedWrite')
-let provided: typeof migratedWrite | undefined
+const load = partOf(() => import('./migrated-write.ts'), 'overMigration')
+let provided: typeof overMigration | undefined
 
 /** For hosts and simulations, which import it themselves because they cannot wait. */
-export function provideMigratedWrite(write: typeof migratedWrite): void {
-  provided = write
+export function provideOverMigration(part: typeof overMigration): void {
+  provided = part
 }
 
 /** @throws TIMEOUT if the script cannot be loaded. */
-export const loadMigratedWrite = async (): Promise<typeof migratedWrite> => provided ?? (await load()).migratedWrite
+export const loadOverMigration = async (): Promise<typeof overMigration> => provided ?? (await load()).overMigration

@@ -15,6 +15,7 @@ import { applied, resolved } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
+import { assertConverted } from './former-fields.ts'
 import { partnersOf } from './list-pairs.ts'
 import {
   common,
@@ -66,7 +67,7 @@ interface Merging {
 }
 
 /** Returns the document to store. @throws VALIDATION */
-export async function migratedWrite(
+async function migratedWrite(
   definition: Definition,
   draft: OldWrite,
   current: Fields,
@@ -308,3 +309,6 @@ async function assertEffect(merging: Merging, routes: readonly Route[], document
   )
   if (doubtful !== undefined) throw changedSince(probes, doubtful)
 }
+
+/** What `loaded.ts` loads. */
+export const overMigration = { migratedWrite, assertConverted }

@@ -1,7 +1,5 @@
 /**
- * The fields that a page declares, for a host that runs functions for it. Apps rely on schemas to
- * strip fields, so only this list tells the host that a stripped field was meant to be stored
- * (K15).
+ * The fields that a page declares, for a host or a tab that runs functions for it (K15, D29).
  *
  *   { varint checksum of the collection and path | varint version of the schema }…
  */
@@ -20,18 +18,35 @@ export function encodeFields(definitions: readonly Definition[]): Uint8Array {
   return writer.finish()
 }
 
-/**
- * Returns those of the paths that the page declares, and this schema does not. A page with an older
- * version has none: a new version is how an app drops fields.
- * @param ofPage From a guest. It may be cut off anywhere.
- */
-export function newerAmong(paths: readonly Path[], definition: Definition, ofPage: Uint8Array): Path[] {
-  if (paths.length === 0) return []
-  const newer = new Set<number>()
-  for (const reader = new ByteReader(ofPage); reader.remaining > 0 && !reader.failed; ) {
-    const checksum = reader.varint()
-    if (reader.varint() >= definition.version && !reader.failed) newer.add(checksum)
+export class DeclaredFields {
+  private readonly bytes: Uint8Array
+  /** The versions by the checksums, without the fields that this definition declares. */
+  private readonly unknown = new Map<Definition, ReadonlyMap<number, number>>()
+
+  /** @param bytes Perhaps from a guest. They may be cut off anywhere. */
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
   }
-  for (const place of fieldsOf(definition).places()) newer.delete(checksumOf(definition, place))
-  return newer.size === 0 ? [] : paths.filter(path => newer.has(checksumOf(definition, path)))
+
+  /** Those of the paths that only the page declares, and the version of its schema. */
+  unknownAmong(among: readonly Path[], definition: Definition): { paths: Path[]; version: number } {
+    const versionOf = (path: Path) => {
+      const unknown = this.unknownTo(definition)
+      return unknown.size === 0 ? undefined : unknown.get(checksumOf(definition, path))
+    }
+    const paths = among.filter(path => versionOf(path) !== undefined)
+    return { paths, version: paths[0] === undefined ? 0 : versionOf(paths[0])! }
+  }
+
+  private unknownTo(definition: Definition): ReadonlyMap<number, number> {
+    if (this.unknown.has(definition)) return this.unknown.get(definition)!
+    const versions = new Map<number, number>()
+    for (const reader = new ByteReader(this.bytes); reader.remaining > 0 && !reader.failed; ) {
+      const [checksum, version] = [reader.varint(), reader.varint()]
+      if (!reader.failed) versions.set(checksum, version)
+    }
+    for (const place of fieldsOf(definition).places()) versions.delete(checksumOf(definition, place))
+    this.unknown.set(definition, versions)
+    return versions
+  }
 }

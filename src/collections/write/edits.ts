@@ -59,7 +59,7 @@ export function insertedOf(definition: Definition, document: Fields, defaults?: 
   const { name, key } = definition
   const decide = (stored: Fields | undefined): Fields => {
     if (stored === undefined) {
-      defaults?.defaults.onCreated?.(name, document[key])
+      defaults?.defaults.onInsert?.(name, document[key], true)
       return document
     }
     const message = `"${name}" already has a document with the ${key} ${shown(document[key])}; choose another ${key}, or use put to replace it`
@@ -87,8 +87,10 @@ function* putting(definition: Definition, input: unknown, defaults: DefaultsIn |
 export function replacedOf(definition: Definition, made: Fields, given = made, defaults?: DefaultsIn): Edit {
   // The id is that of the stored document in any case, whether it is an input or not.
   const isPassed = (name: string): boolean => name !== definition.key
-  const decide = (stored: Fields | undefined): Soon<Fields> =>
-    carriedOut(checked(definition, { stored, given, made, isPassed }, defaults))
+  const decide = (stored: Fields | undefined): Soon<Fields> => {
+    defaults?.defaults.onInsert?.(definition.name, made[definition.key], stored === undefined)
+    return carriedOut(checked(definition, { stored, given, made, isPassed }, defaults))
+  }
   return { id: idOf(definition, made), kind: 'put', decide, likely: made }
 }
 
@@ -100,8 +102,7 @@ function* checked(
 ): Steps<Fields> {
   const document =
     stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
-  defaults?.defaults.check?.(definition.name, given, document)
-  if (stored === undefined) defaults?.defaults.onCreated?.(definition.name, document[definition.key])
+  defaults?.defaults.check?.(definition.name, given, document, stored)
   return document
 }
 

@@ -71,10 +71,10 @@ export class TransactionDefaults {
   earlier: readonly FilledDefaults[] = []
   /** Set for the run of a draft. It takes the place of `claim`. */
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
-  /** Hears of each document that an insert or a put has found absent. */
-  onCreated: ((collection: string, id: unknown) => void) | undefined
-  /** Sees each input with the document that it becomes. It may throw to refuse the write. */
-  check: ((collection: string, given: unknown, document: unknown) => void) | undefined
+  /** Hears of the document of each insert and put. */
+  onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
+  /** Sees each input with the document that it becomes, and the one that this replaces. */
+  check: ((collection: string, given: unknown, document: unknown, stored?: unknown) => void) | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */
   timerKey: ((timer: Uint8Array) => string) | undefined
   /** As `TimerRow.share`. */

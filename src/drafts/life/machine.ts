@@ -20,6 +20,7 @@
  *     unconfirmed     its tab may yet refuse it (D23, D25)           that tab has decided, or ends
  *     offline         no quorum, no host, or a merge is running      the cluster can write
  *     paused          this tab wants the lock for other work         that work is done
+ *     author          another tab has called this mutator (D31)      that tab sends it, or after 3 s
  *     creator         the host could not be told to skip it (D24)    its creator is decided
  *     generated id    it names an id that may get lost (D23)         that id's draft is decided
  *   recording         it depends on a read of this device's copy     that read ends
@@ -37,6 +38,10 @@
  *      its creator fails. Its id may be that of another user's document by now. The outbox stores
  *      the refusals of dependents first, so that no crash lets one run.
  * D25  The drafts made before the token of this opening are refused if it names another user.
+ * D30  A built-in draft is refused if the commit of its creator has inserted another document in
+ *      the place of the previewed one (`claims.ts`).
+ * D31  Without a host, the handle that has called a mutator runs it, because it may have newer
+ *      code. Any other one may if the draft has been next for some time: the author may be frozen.
  *
  * Only the tab that makes a draft knows its token, and perhaps only that tab has shown a lost id.
  * So it stores such a draft under a lock, which it releases once its *veto* is ruled out or stored.
@@ -47,8 +52,9 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef } from '../../database/collection-layer.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
+import { isDisplaced } from './claims.ts'
 import { Ordered, serialOf } from './ordered.ts'
-import type { Commit, Decision, Effect, Hold, Input, Life, Refusal, ShownId, State, Trace } from './state.ts'
+import type { Commit, Decision, Effect, Hold, Input, Life, Outcome, Refusal, ShownId, State, Trace } from './state.ts'
 
 export type Status =
   | { readonly type: 'ready' | 'recording' }
@@ -73,6 +79,8 @@ export const absent = (reason: string): Refusal => ({ reason, cause: new Harmony
 const withoutCreator = (): Refusal => absent('it has no document: the draft that creates it was refused or withdrawn')
 export const withLostId = ({ collection }: DocumentRef): Refusal =>
   absent(`it names an id in "${collection}" that an earlier draft has shown, and has not stored`)
+export const displaced = (): Refusal =>
+  absent('it has no document: the mutator that creates it has taken another id than the one that was shown')
 export const withdrawal: Refusal = { reason: 'it was withdrawn', cause: undefined, code: 'ABORTED' }
 
 export const isDecided = ({ phase }: Life): boolean => phase.type === 'committed' || phase.type === 'refused'
@@ -121,16 +129,33 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
   if (opening !== undefined && state.openings.get(opening) !== 'released') return 'unconfirmed'
   if (draft.isOwn && state.user === 'pending') return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
-  return state.pauses > 0 ? 'paused' : undefined
+  if (state.pauses > 0) return 'paused'
+  // D13: a database that closes cannot wait.
+  return draft.runner !== 'any' && state.database === 'open' ? 'author' : undefined
 }
 
 /** Why the outcomes so far refuse the draft. That is only likely while `unsettled` is above 0. */
 function doomOf(state: View, draft: Life): Refusal | undefined {
   if (draft.phase.type === 'refused') return draft.phase.outcome
   if (draft.creators.some(id => hasFailed(state, id))) return withoutCreator()
+  if (losesClaim(draft, id => outcomeOf(state, id))) return displaced()
   const [lost] = namedBy(draft, state.lostIds)
   return draft.veto?.refusal ?? (lost && withLostId(lost.id))
 }
+
+function outcomeOf(state: View, id: string): Outcome | undefined {
+  const [phase, past] = [state.drafts.get(id)?.phase, state.past.get(id)]
+  return phase?.type === 'committed' ? phase.outcome : past === 'failed' ? undefined : past
+}
+
+function losesClaim({ claim }: Life, outcomeOf: (id: string) => Outcome | undefined): boolean {
+  const outcome = claim && outcomeOf(claim.creator)
+  return outcome !== undefined && 'version' in outcome && isDisplaced(claim!, outcome.inserted)
+}
+
+/** False if `dependentsOf` would find none. Most commits then need not wait for any read. */
+export const mayHaveDependents = (state: View, decisions: readonly Decision[]): boolean =>
+  decisions.some(({ outcome }) => 'reason' in outcome || (outcome.inserted !== undefined && state.documents.size > 0))
 
 /** An update fails by itself if its document is absent. */
 const failsWithout = ({ target }: Life, { collection, value, isUnique }: ShownId): boolean =>
@@ -152,13 +177,15 @@ export function dependentsOf(
   for (const { draft, outcome } of decisions)
     if ('reason' in outcome) failed.set(draft.id, isShared(outcome) ? outcome : undefined)
   const lostIds = new Map(lost.map(one => [one.name, one]))
+  const outcomes = new Map(decisions.map(({ draft, outcome }) => [draft.id, outcome]))
   const last = decisions.at(-1)!.draft.serial
   return state.undecided.all.flatMap(draft => {
     const { stored } = draft
     if (stored === undefined || stored.serial <= last) return []
     const creator = draft.creators.find(id => failed.has(id))
     const [named] = stored.serial > sent ? namedBy(draft, lostIds) : []
-    const outcome = creator === undefined ? named && withLostId(named) : (failed.get(creator) ?? withoutCreator())
+    const own = losesClaim(draft, id => outcomes.get(id)) ? displaced() : named && withLostId(named)
+    const outcome = creator === undefined ? own : (failed.get(creator) ?? withoutCreator())
     if (outcome === undefined) return []
     failed.set(draft.id, failed.get(creator))
     return [{ draft: stored, outcome }]
@@ -212,6 +239,8 @@ class Turn<D extends Life> {
         return this.onLookedUp(input.lost, input.asked)
       case 'stalled':
         return this.onStalled(state.drafts.get(input.id))
+      case 'author late':
+        return this.onAuthorLate(input.draft)
       case 'sent':
         for (const stored of input.drafts) this.onSent(stored, input.attempted)
         return
@@ -363,10 +392,23 @@ class Turn<D extends Life> {
     const hold = draft && holdOf(state, draft)
     if (draft === undefined || hold === undefined) return
     effects.push({ type: 'held', draft, hold })
+    if (hold === 'author' && draft.runner === 'author') {
+      draft.runner = 'awaited'
+      effects.push({ type: 'await author', draft })
+    }
     const name = draft.stored!.opening
     if (hold !== 'unconfirmed' || name === undefined || state.openings.has(name)) return
     state.openings.set(name, 'awaited')
     effects.push({ type: 'await opening', name })
+  }
+
+  private onAuthorLate(draft: D): void {
+    const { state } = this
+    // Its author has had no chance while offline, so the time begins anew.
+    draft.runner = 'author'
+    if (isDecided(draft) || isCutOff(state)) return
+    for (const one of state.ofApp) if (one.author?.handle === draft.author!.handle) one.runner = 'any'
+    this.effects.push({ type: 'wake' })
   }
 
   private onSent({ id, serial }: StoredDraft, attempted: number): void {
@@ -433,6 +475,8 @@ class Turn<D extends Life> {
       assert(phase.type === 'committed', 'only a commit is shown')
       if (!phase.isReadable) ofOtherTabs.push(draft)
       draft.phase = { ...phase, isReadable: true }
+      const { version, inserted } = phase.outcome
+      if (inserted !== undefined) remember(this.state.past, draft.id, { version, inserted })
       this.unlist(draft)
     }
     this.lookUp(ofOtherTabs)

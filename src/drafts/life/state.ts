@@ -1,13 +1,17 @@
 /** What `machine.ts` keeps, hears and asks for. */
 import type { Watermark } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef, DraftedWrite } from '../../database/collection-layer.ts'
+import type { Author } from '../outbox/author.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
+import type { Claim, Inserted } from './claims.ts'
 import { Ordered } from './ordered.ts'
 
 export interface Commit {
   readonly version: string
   /** What the host's function has returned, encoded. */
   readonly result?: Uint8Array | undefined
+  /** Undefined if its mutator has inserted nothing, or has run in a release up to 0.5. */
+  readonly inserted?: Inserted | undefined
 }
 
 export interface Refusal {
@@ -67,6 +71,8 @@ export interface Life {
   readonly target: Target | undefined
   /** The ids of the drafts that may have created its document (`record/creators.ts`). */
   readonly creators: readonly string[]
+  readonly claim: Claim | undefined
+  readonly author: Pick<Author, 'handle'> | undefined
   /** The values in its argument, and the name of its document. */
   readonly names: ReadonlySet<unknown>
   readonly shownIds: readonly ShownId[]
@@ -77,6 +83,8 @@ export interface Life {
   /** Both are recorded while the draft goes through its phases, so that it need not wait. */
   base: 'reading' | 'recorded'
   creator: 'likely' | 'checked' | 'recorded'
+  /** D31. `awaited`: it is the draft's turn, and its author's time runs. */
+  runner: 'author' | 'awaited' | 'any'
   /** A refusal that perhaps only this tab can know, and how far its write to the outbox is. */
   veto: { readonly refusal: Refusal; readonly write: 'due' | 'running' | 'failed' } | undefined
 }
@@ -95,7 +103,16 @@ export interface Origin<D> {
  */
 export type Reach = 'nowhere' | 'away' | 'alone' | 'room'
 
-export type Hold = 'closed' | 'away' | 'unknown' | 'unconfirmed' | 'offline' | 'paused' | 'creator' | 'generated id'
+export type Hold =
+  | 'closed'
+  | 'away'
+  | 'unknown'
+  | 'unconfirmed'
+  | 'offline'
+  | 'paused'
+  | 'author'
+  | 'creator'
+  | 'generated id'
 
 export class State<D extends Life> {
   database: 'open' | 'closing' | 'closed' = 'open'
@@ -139,6 +156,8 @@ export type Input<D> =
   | { readonly type: 'base recorded' | 'creator checked' | 'creator recorded'; readonly drafts: Iterable<D> }
   /** A preview has drawn defaults. */
   | { readonly type: 'drawn'; readonly draft: D }
+  /** The time of the effect `await author` is over. */
+  | { readonly type: 'author late'; readonly draft: D }
   /** `asked`: the ids of the effect `look up`, if this is its answer. */
   | { readonly type: 'looked up'; readonly lost: readonly ShownId[]; readonly asked?: readonly ShownId[] }
   /** The sender has the outbox lock, and cannot send this draft, which is next. */
@@ -186,6 +205,7 @@ export type Effect<D> =
   | { readonly type: 'look up'; readonly ids: readonly ShownId[] }
   | { readonly type: 'lost id named'; readonly id: ShownId }
   | { readonly type: 'held'; readonly draft: D; readonly hold: Hold }
+  | { readonly type: 'await author'; readonly draft: D }
   | { readonly type: 'await opening'; readonly name: string }
   | { readonly type: 'lock' | 'unlock' | 'wake' }
 

@@ -1,6 +1,6 @@
 /**
- * Encrypts the drafts of an outbox: the name of the mutator, its argument, its defaults, and why
- * it was refused. Loaded only for databases with an `encryptionKey`.
+ * Encrypts the drafts of an outbox: the name of the mutator, its argument, author and defaults,
+ * and why it was refused. Loaded only for databases with an `encryptionKey`.
  *
  * For the outbox they are drafts of a mutator that no application has. So they stay for the tab
  * that has the key, as drafts do whose mutator a tab does not know. Drafts from before there was a
@@ -69,8 +69,12 @@ export class EncryptedOutbox implements Outbox {
     )
   }
 
-  remove(draft: StoredDraft, version: string | undefined, result?: Uint8Array): Promise<void> {
-    return this.outbox.remove(draft, version, result)
+  remove(...removal: Parameters<Outbox['remove']>): Promise<void> {
+    return this.outbox.remove(...removal)
+  }
+
+  async dropped(): Promise<readonly string[]> {
+    return (await this.outbox.dropped?.()) ?? []
   }
 
   attempted(): Promise<number> {
@@ -101,15 +105,21 @@ export class EncryptedOutbox implements Outbox {
     return this.outbox.close()
   }
 
-  private encrypted({ id, mutator, args, opening }: NewDraft): NewDraft {
+  private encrypted({ id, mutator, args, opening, author }: NewDraft): NewDraft {
     const content = new ByteWriter().text(mutator).raw(args).finish()
-    return { id, mutator: hiddenName, args: sealed(this.cipher, content, encodeText(id)), ...(opening && { opening }) }
+    return {
+      id,
+      mutator: hiddenName,
+      args: sealed(this.cipher, content, encodeText(id)),
+      ...(opening && { opening }),
+      ...(author && { author: sealed(this.cipher, author, aboutAuthor(id)) }),
+    }
   }
 
   /** What another key has encrypted stays as it is. */
   private decrypted(given: StoredDraft): StoredDraft {
     const draft = given.defaults ? { ...given, defaults: this.decryptedDefaults(given.id, given.defaults) } : given
-    const { id, mutator, args, reason, code } = draft
+    const { id, mutator, args, reason, code, author } = draft
     const content = mutator === hiddenName ? this.cipher.decrypt(args, 0, args.length, encodeText(id)) : undefined
     if (content === undefined) return draft
     const reader = new ByteReader(content)
@@ -119,6 +129,7 @@ export class EncryptedOutbox implements Outbox {
       ...draft,
       mutator: name,
       args: argument,
+      ...(author && { author: this.cipher.decrypt(author, 0, author.length, aboutAuthor(id))?.slice() ?? author }),
       reason: reason && this.decryptedText(reason, aboutReason(id)),
       ...(code && { code: this.decryptedText(code, aboutCode(id)) }),
     }
@@ -140,5 +151,6 @@ export class EncryptedOutbox implements Outbox {
 }
 
 const aboutDefaults = (id: string): Uint8Array => encodeText(`${id} defaults`)
+const aboutAuthor = (id: string): Uint8Array => encodeText(`${id} author`)
 const aboutCode = (id: string): Uint8Array => encodeText(`${id} code`)
 const aboutReason = (id: string): Uint8Array => encodeText(`${id} refused`)

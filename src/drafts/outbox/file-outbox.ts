@@ -264,16 +264,26 @@ function apply(loaded: Loaded, record: OutboxRecord): void {
   else if (record.type === 'draft') {
     const { draft } = record
     loaded.next = Math.max(loaded.next, draft.serial + 1)
-    // After a crash during a compaction, the records with its defaults and code may be missing.
-    const { defaults, code } = drafts.get(draft.serial) ?? {}
+    // After a crash during a compaction, the records of these fields may be missing.
+    const { defaults, code, author } = drafts.get(draft.serial) ?? {}
     forget(loaded, draft.serial)
-    drafts.set(draft.serial, { ...draft, ...(defaults && { defaults }), ...(code && { code }) })
+    drafts.set(draft.serial, {
+      ...draft,
+      ...(defaults && { defaults }),
+      ...(code && { code }),
+      ...(author && { author }),
+    })
     loaded.liveBytes += sizeOf(drafts.get(draft.serial))
   } else if (record.type === 'defaults') {
     const draft = drafts.get(record.serial)
     if (draft === undefined || record.defaults.revision <= (draft.defaults?.revision ?? 0)) return
     drafts.set(record.serial, { ...draft, defaults: record.defaults })
     loaded.liveBytes += sizeOf(drafts.get(record.serial)) - sizeOf(draft)
+  } else if (record.type === 'author') {
+    const draft = drafts.get(record.serial)
+    if (draft === undefined || draft.author !== undefined) return
+    drafts.set(record.serial, { ...draft, author: record.author })
+    loaded.liveBytes += record.author.length
   } else if (record.type === 'refusal' || record.type === 'code') {
     const { serial, code } = record
     const draft = drafts.get(serial)
@@ -294,7 +304,7 @@ function forget(loaded: Loaded, serial: number): void {
 }
 
 const sizeOf = (draft: StoredDraft | undefined): number =>
-  (draft?.args.length ?? 0) + (draft?.defaults?.bytes.length ?? 0)
+  (draft?.args.length ?? 0) + (draft?.defaults?.bytes.length ?? 0) + (draft?.author?.length ?? 0)
 
 async function compactIfWasteful(loaded: Loaded): Promise<void> {
   const { file, id, next, attempted, drafts, from, liveBytes } = loaded
@@ -316,6 +326,8 @@ function append(file: LogFile, record: OutboxRecord): void {
   if (record.type === 'refusal' && record.code !== undefined)
     append(file, { type: 'code', serial: record.serial, code: record.code })
   file.append(encodeRecord(record, file.end))
+  if (record.type === 'draft' && record.draft.author !== undefined)
+    append(file, { type: 'author', serial: record.draft.serial, author: record.draft.author })
 }
 
 const sync = (file: LogFile): Promise<void> => settled(done => file.sync(done))

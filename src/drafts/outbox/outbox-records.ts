@@ -19,6 +19,8 @@
  *
  * The code of a refusal is a record of type 3 before it, with the serial 0 and the text "SERIAL
  * CODE". Release 0.2 skips that, since no draft has this serial, but refuses an unknown type.
+ * Likewise, the author of a draft is a record of type 6 after it, with the serial 0, and the draft's
+ * serial in place of the revision.
  *
  * A log may begin in the middle of a record, because a platform frees only whole pieces of it, and
  * a crash may leave a damaged record before a good one. So a reader looks for the next record at
@@ -34,6 +36,7 @@ export type OutboxRecord =
   | { readonly type: 'draft'; readonly draft: StoredDraft }
   | { readonly type: 'refusal'; readonly serial: number; readonly reason: string; readonly code?: string | undefined }
   | { readonly type: 'code'; readonly serial: number; readonly code: string }
+  | { readonly type: 'author'; readonly serial: number; readonly author: Uint8Array }
   | { readonly type: 'removal'; readonly serial: number }
   | { readonly type: 'attempt'; readonly serial: number }
   | { readonly type: 'defaults'; readonly serial: number; readonly defaults: StoredDefaults }
@@ -48,6 +51,11 @@ const types = ['outbox', 'draft', 'refusal', 'removal', 'attempt', 'defaults', '
 export function encodeRecord(record: OutboxRecord, offset: number): Uint8Array {
   if (record.type === 'code')
     return encodeRecord({ type: 'refusal', serial: 0, reason: `${record.serial} ${record.code}` }, offset)
+  if (record.type === 'author')
+    return encodeRecord(
+      { type: 'defaults', serial: 0, defaults: { revision: record.serial, bytes: record.author } },
+      offset,
+    )
   const writer = new ByteWriter()
   writer
     .u32(0)
@@ -127,8 +135,7 @@ function decodeRecord(log: Uint8Array, from: number, to: number): OutboxRecord |
   } else if (type === 'refusal') record = refusalOrCode(reader.varint(), reader.text())
   else if (type === 'removal' || type === 'attempt') record = { type, serial: reader.varint() }
   else if (type === 'shift') record = { type, serial: reader.varint(), by: reader.varint() }
-  else if (type === 'defaults')
-    record = { type, serial: reader.varint(), defaults: { revision: reader.varint(), bytes: reader.rest() } }
+  else if (type === 'defaults') record = defaultsOrAuthor(reader.varint(), reader.varint(), reader.rest())
   else return undefined
   return reader.done() ? record : undefined
 }
@@ -138,6 +145,11 @@ function refusalOrCode(serial: number, text: string): OutboxRecord {
   const [refused, code = ''] = text.split(' ')
   return { type: 'code', serial: Number(refused), code }
 }
+
+const defaultsOrAuthor = (serial: number, revision: number, bytes: Uint8Array): OutboxRecord =>
+  serial === 0
+    ? { type: 'author', serial: revision, author: bytes }
+    : { type: 'defaults', serial, defaults: { revision, bytes } }
 
 const checksum = (bytes: Uint8Array, from: number, to: number): number =>
   crc32c(bytes, crc32c(bytes, 0, from, from + 4), from + 8, to)

@@ -43,6 +43,8 @@ export interface StoredDraft {
   readonly defaults?: StoredDefaults
   /** The name of an `OpeningLock`. The draft is not sent while that is held (D23, D25). */
   readonly opening?: string
+  /** See `author.ts`. Absent for a built-in draft, and up to release 0.5. */
+  readonly author?: Uint8Array
 }
 
 /** What schemas have filled into the documents of a draft (`record/kept-defaults.ts`). */
@@ -52,7 +54,7 @@ export interface StoredDefaults {
   readonly bytes: Uint8Array
 }
 
-export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args' | 'opening'>
+export type NewDraft = Pick<StoredDraft, 'id' | 'mutator' | 'args' | 'opening' | 'author'>
 
 /**
  * Held by an opening that may have to refuse its drafts: its token is pending, or one of them names
@@ -81,6 +83,7 @@ export type OutboxChange =
       readonly id: string
       readonly version: string | undefined
       readonly result?: Uint8Array | undefined
+      readonly inserted?: readonly number[] | undefined
     }
   /** The page was in the back/forward cache, where it hears of no change. */
   | { readonly type: 'missed' }
@@ -98,8 +101,15 @@ export interface Outbox {
   renumber(from: number, after: number): Promise<readonly StoredDraft[]>
   keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
   refuse(draft: StoredDraft, reason: string, code?: string): Promise<void>
-  /** @param version Undefined: it is dismissed. @param result For other users of the outbox. */
-  remove(draft: StoredDraft, version: string | undefined, result?: Uint8Array): Promise<void>
+  /** @param version Undefined: it is dismissed. The rest is for other users of the outbox. */
+  remove(
+    draft: StoredDraft,
+    version: string | undefined,
+    result?: Uint8Array,
+    inserted?: readonly number[],
+  ): Promise<void>
+  /** The ids of the drafts that were lately removed without a version, for a user that slept. */
+  dropped?(): Promise<readonly string[]>
   /** The serial of the last draft that may have taken effect; 0: none. */
   attempted(): Promise<number>
   /** @param first The first undecided draft, which is all that a tab of 0.3 can be told. */

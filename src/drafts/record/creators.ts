@@ -14,8 +14,10 @@
  */
 import type { DraftedArgument } from '../../database/collection-layer.ts'
 import type { Call } from '../draft.ts'
+import { claimOf, isDisplaced } from '../life/claims.ts'
 import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
+import type { ShownCreator } from '../screen/preview.ts'
 import { comparable } from './arguments.ts'
 import type { Bases } from './bases.ts'
 import type { DeviceDocuments } from './device-documents.ts'
@@ -26,7 +28,7 @@ interface CreatorsHost {
   readonly outbox: Pick<Outbox, 'drafts' | 'openings'>
   readonly bases: Pick<Bases, 'isStored' | 'runBefore'>
   /** As `Screen.creatorOf`. */
-  shownCreator(document: string): Call | undefined
+  shownCreator(document: string): ShownCreator | undefined
   /** Never rejects. */
   saveDefaults(call: Call): Promise<void>
 }
@@ -59,8 +61,18 @@ export class Creators {
 
   /** Returns the argument of a new draft with the ids of its likely creators. */
   withLikely(mutator: string, argument: DraftedArgument): DraftedArgument {
-    const creators = this.likely(this.documents.targetIn(mutator, argument))
-    return creators.length === 0 ? argument : { ...argument, creators: creators.map(({ id }) => id) }
+    const target = this.documents.targetIn(mutator, argument)
+    const creators = this.likely(target)
+    if (creators.length === 0) return argument
+    const [claim] = creators.flatMap(creator => this.claimOn(creator, target!) ?? [])
+    return { ...argument, creators: creators.map(({ id }) => id), ...(claim && { claim }) }
+  }
+
+  /** D30. An id that a schema has drawn needs none (D23). */
+  private claimOn(creator: Call, target: Target) {
+    if (!creator.isOfApp || creator.defaults.some(value => value === target.id)) return undefined
+    const shown = this.host.shownCreator(target.name)
+    return claimOf(creator.id, target, (shown?.call === creator ? shown : creator).inserted ?? [])
   }
 
   private likely(target: Target | undefined): Call[] {
@@ -97,10 +109,14 @@ export class Creators {
    */
   private shownCreator(target: Target): Call | undefined {
     const { name, write } = target
-    const call = this.host.shownCreator(name)
+    const call = this.host.shownCreator(name)?.call
     if (call === undefined) return undefined
+    if (call.phase.type === 'committed') {
+      const claim = this.claimOn(call, target)
+      return claim && isDisplaced(claim, call.phase.outcome.inserted) ? call : undefined
+    }
     // A put may be the app's second attempt.
-    if (call.isDecided && (write === 'put' ? call.code !== 'EXISTS' : call.state !== 'refused')) return undefined
+    if (call.isDecided && write === 'put' && call.code !== 'EXISTS') return undefined
     const isReplaced = (this.originOf(target)?.draft ?? call) !== call
     // A guest's screen takes an id for free although the page has read its document in another way.
     // But a mutator may have deleted that one.

@@ -1,9 +1,10 @@
 /** What the preview of a draft records: its defaults, and the documents that it creates. */
 
-import type { DocumentRef } from '../../database/collection-layer.ts'
+import type { AuthorCheck, DocumentRef } from '../../database/collection-layer.ts'
 import type { TransactionDefaults } from '../../database/transaction/defaults.ts'
 import type { Call } from '../draft.ts'
-import { absent, hasFailed, withLostId } from '../life/machine.ts'
+import { checksumOf, isDisplaced } from '../life/claims.ts'
+import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
 import type { State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
 import { Inheritance } from './inheritance.ts'
@@ -17,6 +18,8 @@ export interface RecordingHost {
   nameOf(document: DocumentRef): string
   /** As `Creators.onPreview`. */
   onPreview(call: Call): void
+  /** As `SentDrafts.authorCheckOf`. */
+  authorCheckOf(call: Call): AuthorCheck | undefined
 }
 
 export class PreviewRun {
@@ -24,6 +27,9 @@ export class PreviewRun {
   private readonly host: RecordingHost
   private readonly inheritance = new Inheritance()
   private created = new Set<string>()
+  private readonly inserted = new Set<number>()
+  /** Set by `begin`. */
+  authorCheck: AuthorCheck | undefined
   private takeDefaults = (): boolean => true
 
   constructor(call: Call, host: RecordingHost) {
@@ -40,14 +46,21 @@ export class PreviewRun {
     this.created = created
     call.attempted = created
     host.onPreview(call)
-    defaults.onCreated = (collection, id) => created.add(host.nameOf({ collection, id }))
+    this.inserted.clear()
+    defaults.onInsert = (collection, id, wasAbsent) => {
+      if (wasAbsent) created.add(host.nameOf({ collection, id }))
+      if (isOfApp) this.inserted.add(checksumOf({ collection, id }))
+    }
+    this.authorCheck = host.authorCheckOf(call)
+    defaults.check = this.authorCheck?.onWrite
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
   }
 
   /** D24. Call it when the run has read the draft's document. @throws ABSENT if it is another one. */
   assertCreated(): void {
     const { state } = this.host
-    const { creators, target } = this.call
+    const { creators, target, claim } = this.call
+    if (claim && isDisplaced(claim, state.drafts.get(claim.creator)?.inserted)) throw displaced().cause
     for (const id of creators) {
       const creator = state.drafts.get(id)
       if (hasFailed(state, id) || creator?.created === null)
@@ -63,6 +76,7 @@ export class PreviewRun {
     // The writes of a part of a run would pass for all of them (D22).
     if (outcome === 'shown' && !this.takeDefaults()) return false
     if (outcome !== 'unknown') this.call.created = outcome === 'shown' ? this.created : null
+    if (outcome === 'shown') this.call.inserted = [...this.inserted]
     return true
   }
 }

@@ -75,11 +75,14 @@ interface Step {
   readonly refusal?: DraftRefusal | undefined
   /** The names of the documents that an insert or a mutator has created. */
   readonly created?: Iterable<string> | null | undefined
+  readonly inserted?: Call['inserted']
   /** The name of the document that a put may create. Its run does not tell. */
   readonly put?: string | undefined
   /** The era of the defaults with which the draft ran. */
   readonly era: number
 }
+
+export type ShownCreator = Pick<Step, 'call' | 'inserted'>
 
 const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
 
@@ -98,7 +101,7 @@ export class Preview {
   private db: Pick<Database, 'transaction'> | undefined
   /** The draft that wrote a value. Made when it is first needed. */
   private byValue: Map<string, Call> | undefined
-  private byCreated: Map<string, Call> | undefined
+  private byCreated: Map<string, Step> | undefined
   private readonly byPut = new Map<string, Call>()
 
   private constructor(ground: Ground) {
@@ -155,16 +158,14 @@ export class Preview {
   }
 
   /** The drafts that have created documents, by the names of those. */
-  get creators(): ReadonlyMap<string, Call> {
-    this.byCreated ??= new Map(
-      this.steps.flatMap(({ call, created }) => [...(created ?? [])].map(name => [name, call])),
-    )
+  get creators(): ReadonlyMap<string, ShownCreator> {
+    this.byCreated ??= new Map(this.steps.flatMap(step => [...(step.created ?? [])].map(name => [name, step])))
     return this.byCreated
   }
 
   /** Whether a draft that is not committed may have created this document. */
   creates(document: string): boolean {
-    const creator = this.creators.get(document) ?? this.byPut.get(document)
+    const creator = this.creators.get(document)?.call ?? this.byPut.get(document)
     return creator !== undefined && (!creator.isDecided || creator.state === 'refused')
   }
 
@@ -242,6 +243,7 @@ export class Preview {
           )
           await running
           record.assertCreated()
+          if (record.authorCheck !== undefined) await record.authorCheck.assertMigrated()
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },
@@ -279,6 +281,6 @@ export class Preview {
     }
     if (ops.length === 0) return { call, trace, ops, refusal, era }
     const put = call.target?.write === 'put' && !call.isOnSeen ? call.target.name : undefined
-    return { call, trace, ops, refusal, era, created: call.created, put }
+    return { call, trace, ops, refusal, era, created: call.created, inserted: call.inserted, put }
   }
 }

@@ -34,7 +34,7 @@ import { catalogKey, type KnownOptions } from './known-rows.ts'
 import { expired } from './loader.ts'
 import { outdatedVersion } from './machine.ts'
 import { OptimisticEdits } from './optimistic-edits.ts'
-import { groundOf, type Preview, type PreviewHost } from './preview.ts'
+import { groundOf, type Preview, type PreviewHost, type ShownCreator } from './preview.ts'
 
 interface Pending<T> {
   readonly resolve: (value: T) => void
@@ -104,7 +104,7 @@ export class Screen implements Data, Frames, PageSide {
   }
 
   /** The draft without which the user would not see this document. */
-  creatorOf(document: string): Call | undefined {
+  creatorOf(document: string): ShownCreator | undefined {
     return this.displayed?.creators.get(document)
   }
 

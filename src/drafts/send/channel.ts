@@ -10,11 +10,18 @@ import type { Outcome } from '../life/state.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import type { SharedIds } from '../record/inheritance.ts'
 
-/** What the previews of a draft have written. */
+/** What a host is told about a draft, such as the writes of its previews. */
 export interface DraftRecord {
   /** A preview may still come. */
   readonly hasMutator: boolean
   readonly writes: readonly FilledDefaults[]
+  /**
+   * The fields that its author declares. True: those of the page that sends it. False: they are not
+   * known. Undefined: that page runs release 0.5, and cannot read `Commit.inserted`.
+   */
+  readonly fields?: Uint8Array | boolean | undefined
+  /** The serial of the undecided draft that its claim names. */
+  readonly creator?: number | undefined
 }
 
 export interface Delivery {

@@ -6,6 +6,9 @@
  * The same key followed by 00 and 01 has the first and the last serial of the latest transaction
  * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the watermark
  * moves on. So do the gaps below it (`core-ports/serial-gaps.ts`), which release 0.4 ignores.
+ *
+ * The key followed by 03 has a Map from serials to `Commit.inserted`, of the latest transaction whose
+ * mutators have inserted documents. A sender that has lost the answer needs it (D30).
  */
 
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
@@ -20,6 +23,7 @@ import type { Backend, CoreReadOptions, CoreSnapshot } from '../../core-ports/po
 import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../core-ports/serial-gaps.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
+import type { Inserted } from '../life/claims.ts'
 
 const prefix = [0x60, 0, 1]
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
@@ -43,6 +47,7 @@ export class ExecutedWatermark {
   private readonly key: Uint8Array
   private readonly batchKeys: readonly [Uint8Array, Uint8Array]
   private readonly gapsKey: Uint8Array
+  private readonly insertedKey: Uint8Array
   /** The rows that `nextWatermark` takes. */
   private readonly keys: readonly Uint8Array[]
   /** The highest that a read of the newest state has found. Undefined: none was made. */
@@ -53,6 +58,7 @@ export class ExecutedWatermark {
     this.key = Uint8Array.from([...prefix, ...outbox])
     this.batchKeys = [Uint8Array.of(...this.key, 0), Uint8Array.of(...this.key, 1)]
     this.gapsKey = Uint8Array.of(...this.key, gapsSuffix)
+    this.insertedKey = Uint8Array.of(...this.key, 3)
     this.keys = core.isPeer ? [this.key, this.gapsKey] : [this.key]
   }
 
@@ -72,13 +78,25 @@ export class ExecutedWatermark {
     return { found, isCommitted: (serial: number) => ends.includes(serial) || (from <= serial && serial <= to) }
   }
 
+  async insertedIn(tx: CoreTransaction): Promise<Map<number, Inserted>> {
+    const { value } = nextRow(new EntryReader(await tx.entriesOf([this.insertedKey], readDefaults, undefined)))
+    return value instanceof Map ? value : new Map()
+  }
+
   /** Records that the transaction commits all drafts from `first` to `last`. */
-  pass(tx: CoreTransaction, found: Watermark, first: number, last: number): void {
+  pass(
+    tx: CoreTransaction,
+    found: Watermark,
+    first: number,
+    last: number,
+    inserted?: ReadonlyMap<number, Inserted>,
+  ): void {
     const put = (key: Uint8Array, value: unknown) => tx.change({ type: 'put', key, value: encodeValue(value) })
     const { serial, gaps } = afterDrafts(found, first, last)
     // Also if it stays the same: screens watch only this row.
     put(this.key, serial)
     if (!equalBytes(gaps, found.gaps ?? new Uint8Array())) put(this.gapsKey, gaps)
+    if (inserted?.size) put(this.insertedKey, inserted)
     if (first === last) return
     put(this.batchKeys[0], first)
     put(this.batchKeys[1], last)

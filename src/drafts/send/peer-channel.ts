@@ -6,6 +6,8 @@
  *      its commit. Any other draft that the watermark has reached is refused, or renumbered (D21).
  * D20  A draft is refused only as the first of its transaction, on the newest state, and its batch
  *      ends there. So the watermark passes a refusal only after the outbox has stored it.
+ * D29  No run of a mutator strips a value that its author has declared, unless `migrate` drops it.
+ *      A tab whose version is not higher leaves the draft pending. Any other refuses it, as hosts do.
  */
 
 import type { Database, Transaction } from '../../api/types.ts'
@@ -18,6 +20,7 @@ import { isOwnConflict } from '../../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../built-in.ts'
 import type { Call } from '../draft.ts'
+import { checksumOf, type Inserted, isDisplaced } from '../life/claims.ts'
 import type { Outcome } from '../life/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { Inheritance } from '../record/inheritance.ts'
@@ -44,7 +47,7 @@ interface PeerOptions {
   readonly core: Pick<Backend, 'clock' | 'statusSnapshot'>
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
-  readonly life: Pick<SentDrafts, 'state' | 'argumentOf'>
+  readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf'>
 }
 
 /** One run of the function of a transaction. */
@@ -55,6 +58,8 @@ interface Attempt {
   phase: 'reading the mark' | 'running' | 'committing'
   /** How many drafts have run to their end. */
   count: number
+  /** By the serials of those drafts. */
+  inserted: Map<number, Inserted>
   /** The mutator that was called last. */
   running?: Promise<unknown>
 }
@@ -111,7 +116,7 @@ export class PeerChannel implements DraftChannel {
       passed = await this.options.db.transaction(
         tx => {
           const isLocal = startsLocally && attempt === undefined
-          attempt = { tx: tx as CoreTransaction, isLocal, phase: 'reading the mark', count: 0 }
+          attempt = { tx: tx as CoreTransaction, isLocal, phase: 'reading the mark', count: 0, inserted: new Map() }
           return this.fill(attempt, deliveries)
         },
         deliveries.length > 1 ? ofSeveral : undefined,
@@ -123,7 +128,8 @@ export class PeerChannel implements DraftChannel {
     try {
       await attempt?.tx.partsApplied()
       const version = await this.watermark.version()
-      return passed.map(isCommitted => (isCommitted ? { version } : untraceable()))
+      const commitOf = ({ draft }: Delivery) => ({ version, inserted: attempt!.inserted.get(draft.serial) })
+      return passed.map((isCommitted, i) => (isCommitted ? commitOf(deliveries[i]!) : untraceable()))
     } catch (cause) {
       throw new HarmonyError('COMMIT_UNKNOWN', 'it was committed, but this peer cannot read that yet', { cause })
     }
@@ -146,7 +152,10 @@ export class PeerChannel implements DraftChannel {
       ({ draft }, i) => draft.serial !== first + i || hasPassed(found, draft.serial) !== isPassed,
     )
     const deliveries = end < 0 ? offered : offered.slice(0, end)
-    if (isPassed) return deliveries.map(one => one.isRepeated && isCommitted(one.draft.serial))
+    if (isPassed) {
+      attempt.inserted = await this.watermark.insertedIn(tx)
+      return deliveries.map(one => one.isRepeated && isCommitted(one.draft.serial))
+    }
     attempt.phase = 'running'
     // The list of drafts waits for live results, so the next batch need not.
     tx.awaitsLiveResults = false
@@ -154,14 +163,18 @@ export class PeerChannel implements DraftChannel {
     const totals = new TotalSteps(tx)
     const endMs = core.clock.now() + batchMax.ms
     for (const { draft } of deliveries) {
-      await this.callOf(draft).inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
+      const { claim, inContext } = this.callOf(draft)
+      const creator = claim && this.options.life.state.drafts.get(claim.creator)?.stored
+      // D30: the outcomes of the drafts so far refuse it.
+      if (creator && isDisplaced(claim, attempt.inserted.get(creator.serial))) break
+      await inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break
     }
     attempt.phase = 'committing'
     await totals.check()
-    this.watermark.pass(tx, found, first, first + attempt.count - 1)
+    this.watermark.pass(tx, found, first, first + attempt.count - 1, attempt.inserted)
     return Array(attempt.count).fill(true)
   }
 
@@ -173,13 +186,20 @@ export class PeerChannel implements DraftChannel {
     tx.defaults.timerKey = timerKeys(draft.id)
     const inheritance = this.inheritances.get(draft) ?? new Inheritance()
     this.inheritances.set(draft, inheritance)
-    const takeDefaults = this.callOf(draft).defaults.lend(tx.defaults, inheritance)
+    const call = this.callOf(draft)
+    const [inserted, authorCheck] = [new Set<number>(), life.authorCheckOf(call)]
+    tx.defaults.onInsert = call.isOfApp ? (collection, id) => inserted.add(checksumOf({ collection, id })) : undefined
+    tx.defaults.check = authorCheck?.onWrite
+    const takeDefaults = call.defaults.lend(tx.defaults, inheritance)
     // Decoded for each attempt, because a mutator may change what it gets.
     const argument = await life.argumentOf(draft, 'here')
     tx.assertOpen()
     attempt.running = Promise.resolve(mutators.get(draft.mutator)!(tx, argument))
     await attempt.running
     await (tx.isAcross ? tx.documentsWritten() : tx.finishDocuments())
+    authorCheck?.assertKnown()
+    if (authorCheck !== undefined) await authorCheck.assertMigrated()
+    if (inserted.size > 0) attempt.inserted.set(draft.serial, [...inserted])
     tx.assertOpen()
     tx.writes.assertNotRefused()
     outbox.assertTurn?.()

@@ -11,6 +11,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { AuthorCheck } from '../../database/collection-layer.ts'
 import { hasBase } from '../built-in.ts'
 import type { Call } from '../draft.ts'
 import { gate, type Status } from '../life/machine.ts'
@@ -28,6 +29,10 @@ export interface SentDrafts extends Machine<Call> {
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */
   argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
+  /** Those of the draft's author, unless they are unknown or equal to the fields here. */
+  otherFieldsOf(call: Call): Uint8Array | undefined
+  /** For one run of a draft with such fields. */
+  authorCheckOf(call: Call): AuthorCheck | undefined
   /** As `Outbox.renumber`. Returns false if the drafts have to keep their serials. */
   renumber(from: number, after: number): Promise<boolean>
   /** Whether a later draft frees space in the room (D27). */
@@ -269,7 +274,7 @@ export class Pipeline {
     const writes = await Promise.allSettled(
       decisions.map(({ draft, outcome }) =>
         'version' in outcome
-          ? outbox.remove(draft, outcome.version, outcome.result)
+          ? outbox.remove(draft, outcome.version, outcome.result, outcome.inserted)
           : outbox.refuse(draft, outcome.reason, codeOf(outcome.cause)),
       ),
     )

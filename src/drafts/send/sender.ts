@@ -28,7 +28,7 @@ import type { Reach } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { limitOf } from '../refusal.ts'
-import type { DraftChannel, DraftsElsewhere } from './channel.ts'
+import type { DraftChannel, DraftRecord, DraftsElsewhere } from './channel.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
 import type { Holdups } from './holdups.ts'
 import { PeerChannel } from './peer-channel.ts'
@@ -180,15 +180,24 @@ export class Sender {
     return new Pipeline({
       ...this.options,
       watermark: this.watermark,
-      recordOf: draft => ({
-        hasMutator: this.options.mutators.has(draft.mutator),
-        writes: this.options.life.state.drafts.get(draft.id)?.defaults.writes ?? [],
-      }),
+      recordOf: draft => this.recordOf(draft),
       isProbing: this.isProbing,
       onProgress: () => {
         this.retries = 0
       },
     })
+  }
+
+  private recordOf({ id, mutator }: StoredDraft): DraftRecord {
+    const { life, mutators } = this.options
+    const call = life.state.drafts.get(id)
+    const creator = call?.claim && life.state.drafts.get(call.claim.creator)
+    return {
+      hasMutator: mutators.has(mutator),
+      writes: call?.isOfApp ? call.defaults.writes : [],
+      fields: call?.author !== undefined && (life.otherFieldsOf(call) ?? true),
+      creator: creator?.isDecided === false ? creator.stored?.serial : undefined,
+    }
   }
 
   /** Call it under the lock. @throws What keeps a draft from being decided now. */

@@ -16,7 +16,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
 import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/built-in.ts'
-import type { Outcome } from '../../drafts/life/state.ts'
+import type { Commit, Outcome } from '../../drafts/life/state.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
 import { limitOf } from '../../drafts/refusal.ts'
 import {
@@ -174,7 +174,7 @@ export class HostChannel implements DraftChannel {
       throw withoutOperators()
     const [{ args, offer }] = await Promise.all([this.argumentOf(delivery), batch.note()])
     const isBuiltIn = parseBuiltIn(name) !== undefined
-    const record = isBuiltIn ? undefined : this.recordOf(delivery)
+    const record = isBuiltIn && delivery.record?.().creator === undefined ? undefined : this.recordOf(delivery)
     const leave = await this.unanswered.enter(args.length + (record?.length ?? 0))
     if (connection === undefined || connection !== core.connection) end(pass)
     if (pass.state !== 'open') return { pass, outcome: void leave() }
@@ -198,7 +198,7 @@ export class HostChannel implements DraftChannel {
       return void this.migrated.add(offer)
     }
     answer.then(leave, leave)
-    return { pass, outcome: answer.then(({ version, result }) => this.committed(version, result), onError) }
+    return { pass, outcome: answer.then(written => this.committed(written), onError) }
   }
 
   /** Returns the outcome if the watermark decides the draft. */
@@ -214,8 +214,7 @@ export class HostChannel implements DraftChannel {
     // D26: if a gap follows the drafts that were sent, the host may still have their outcomes.
     if (isPassed && hasPassed(watermark, attempted + 1)) return untraceable()
     // ORDER1. A host of 0.3 has no more than the watermark, and the result of the last draft.
-    if (isPassed)
-      return core.writes.window === undefined && watermark.serial > serial ? this.committed(watermark.version) : 0
+    if (isPassed) return core.writes.window === undefined && watermark.serial > serial ? this.committed(watermark) : 0
     if ((core.mergedDrafts?.get(run) ?? 0) >= serial) return merged()
     const [sender, at, history] = noted.split(' ')
     // After a restore, versions count anew.
@@ -252,13 +251,17 @@ export class HostChannel implements DraftChannel {
   }
 
   /** The draft stays in the outbox, and on the screen, until reads see its commit. */
-  private async committed(version: number, result?: Uint8Array): Promise<Outcome> {
+  private async committed({
+    version,
+    result,
+    inserted,
+  }: Omit<Commit, 'version'> & { readonly version: number }): Promise<Outcome> {
     const { hostTimeline } = this.core
     await this.core.untilReadable(version).catch(error => Promise.reject(maybeRun(error)))
     // As after a lost answer, the draft is sent again, and the host's watermark decides.
     if (hostTimeline !== this.core.hostTimeline)
       throw maybeRun(new HarmonyError('TIMEOUT', 'the host has gone back to an earlier state; retry'))
-    return { version: versionOf(version as never), result }
+    return { version: versionOf(version as never), result, inserted }
   }
 }
 

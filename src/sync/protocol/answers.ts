@@ -19,6 +19,8 @@
  *   21 pong      number
  *   23 written   number | varint version | from version 2 on: [the result of a call, as a value]
  *   24 done      number | varint version | varint serial (0: none)
+ *   25 inserted  number | varint count | varint checksum… | the rest of `written`, for which it
+ *                stands if the call's record has `fields`, and it has inserted documents
  *   32 rows      number | varint version | bool has last | [bytes last]
  *                | varint count | packed entries
  *   33 changes   number | varint version | packed batches
@@ -66,6 +68,7 @@ const types = {
   commits: 20,
   written: 23,
   done: 24,
+  inserted: 25,
   rows: 32,
   changes: 33,
   latest: 34,
@@ -115,7 +118,12 @@ export type Answer =
   | { readonly type: 'state'; readonly version: number; readonly state: number }
   | { readonly type: 'watching'; readonly version: number; readonly watch: number; readonly rights: number }
   | { readonly type: 'commits'; readonly batches: Uint8Array }
-  | { readonly type: 'written'; readonly version: number; readonly result?: Uint8Array | undefined }
+  | {
+      readonly type: 'written'
+      readonly version: number
+      readonly result?: Uint8Array | undefined
+      readonly inserted?: readonly number[] | undefined
+    }
   /** Only a client that has asked for `About.live` gets `gaps`. */
   | { readonly type: 'done'; readonly version: number; readonly serial: number; readonly gaps?: Uint8Array }
   | {
@@ -260,7 +268,9 @@ function encodeAnswer(number: number, answer: Answer): Uint8Array {
     const head = new ByteWriter(16).u8(types.commits).varint(number).finish()
     return concatBytes(head, answer.batches)
   }
-  const writer = new ByteWriter(256).u8(types[answer.type]).varint(number)
+  const inserted = answer.type === 'written' ? answer.inserted : undefined
+  const writer = new ByteWriter(256).u8(inserted ? types.inserted : types[answer.type]).varint(number)
+  for (const one of inserted ? [inserted.length, ...inserted] : []) writer.varint(one)
   switch (answer.type) {
     case 'entries':
       writer.varint(answer.version).varint(answer.entries.count).raw(answer.entries.bytes)
@@ -370,7 +380,7 @@ function readMessage(reader: ByteReader, type: keyof typeof types): HostMessage 
   }
 }
 
-function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
+function readAnswer(reader: ByteReader, type: Answer['type'] | 'inserted'): Answer {
   switch (type) {
     case 'entries':
       return { type, version: reader.varint(), entries: readEntries(reader) }
@@ -422,12 +432,14 @@ function readAnswer(reader: ByteReader, type: Answer['type']): Answer {
       return { type, isLost: reader.bool() }
     case 'latest':
       return { type, version: reader.varint() }
+    case 'inserted':
     case 'written': {
+      const more = type === 'inserted' && { inserted: Array.from({ length: reader.count(1) }, () => reader.varint()) }
       const version = reader.varint()
       const result = reader.rest()
-      if (result.length === 0) return { type, version }
+      if (result.length === 0) return { type: 'written', version, ...more }
       if (!decodeValue(result).ok) reader.fail()
-      return { type, version, result }
+      return { type: 'written', version, result, ...more }
     }
     case 'done':
       return {

@@ -4,11 +4,12 @@
  * the id of another user's document, or of a deleted one to which rights still lead. So both derive
  * them from seeds, and the page sends the *record* of its writes, with seeds in place of values:
  *
- *   record = the value [bool the page has the mutator, writes]
+ *   record = the value [bool the page has the mutator, writes, fields, creator]
  *   write  = [collection, input, id, parts, [[path, seed]…], [[path, input, parts]…]]
  *
- * The names are those of `FilledDefaults`. Only UUIDs of version 4 are replaced, because every
- * schema that draws one takes any other.
+ * The names are those of `DraftRecord` and `FilledDefaults`. Release 0.5 sends only the first two
+ * parts, and ignores the others. Only UUIDs of version 4 are replaced, because every schema that
+ * draws one takes any other.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { hexEncode } from '../../base/hex.ts'
@@ -40,7 +41,7 @@ function uuidOf(text: string): string {
 
 type SentWrite = [string, number, number, readonly number[], [Path, Seed][], [Path, number, readonly number[]][]]
 
-export function encodeRecord({ hasMutator, writes }: DraftRecord, { idOf }: SharedIds): Uint8Array {
+export function encodeRecord({ hasMutator, writes, fields, creator }: DraftRecord, { idOf }: SharedIds): Uint8Array {
   // Release 0.4 has stored no seeds. Its ids are numbered in each collection.
   const numbers = new Map<unknown, number>()
   const unseeded = writes.filter(one => idsOf(one).some(({ value, seed }) => seed === undefined && isDerivable(value)))
@@ -58,7 +59,8 @@ export function encodeRecord({ hasMutator, writes }: DraftRecord, { idOf }: Shar
       (write.elements ?? []).map(({ path, input, parts }) => [path, input, parts]),
     ],
   )
-  return encodeValue([hasMutator, sent.some(([, , , , seeds]) => seeds.length > 0) ? sent : []])
+  const more = fields === undefined ? [] : creator === undefined ? [fields] : [fields, creator]
+  return encodeValue([hasMutator, sent.some(([, , , , seeds]) => seeds.length > 0) ? sent : [], ...more])
 }
 
 type Test = (value: unknown) => boolean
@@ -82,13 +84,15 @@ const [areSeeds, areElements] = [listOf(tupleOf(isPath, isStep)), listOf(tupleOf
 const isRecord = tupleOf(
   of('boolean'),
   listOf(tupleOf(of('string'), isNumber, isNumber, areParts, areSeeds, areElements)),
+  fields => fields instanceof Uint8Array || of('boolean', 'undefined')(fields),
+  of('number', 'undefined'),
 )
 
 /** The writes have no values. Undefined for anything that `encodeRecord` cannot produce. */
 export function decodeRecord(bytes: Uint8Array): DraftRecord | undefined {
   const decoded = decodeValue(bytes)
   if (!decoded.ok || !isRecord(decoded.value)) return undefined
-  const [hasMutator, sent] = decoded.value as [boolean, SentWrite[]]
+  const [hasMutator, sent, fields, creator] = decoded.value as [boolean, SentWrite[], DraftRecord['fields'], number?]
   const writes = sent.map(
     ([collection, input, id, parts, seeds, elements]): FilledDefaults => ({
       space: '',
@@ -101,5 +105,5 @@ export function decodeRecord(bytes: Uint8Array): DraftRecord | undefined {
       elements: elements.map(([path, input, parts]) => ({ path, input, parts })),
     }),
   )
-  return { hasMutator, writes }
+  return { hasMutator, writes, fields, creator }
 }

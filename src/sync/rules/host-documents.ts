@@ -25,8 +25,8 @@ import {
 import { indexStateIn } from '../../collections/format/index-state.ts'
 import { CatalogMemory, type KnownCatalog } from '../../collections/format/known-catalog.ts'
 import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
-import { provideMigratedWrite } from '../../collections/inference/loaded.ts'
-import { migratedWrite } from '../../collections/inference/migrated-write.ts'
+import { provideOverMigration } from '../../collections/inference/loaded.ts'
+import { overMigration } from '../../collections/inference/migrated-write.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/schema/definitions.ts'
 import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
@@ -64,7 +64,7 @@ export class HostDocuments {
   /** @throws VALIDATION */
   constructor(core: Data, collections: CollectionDefinitions) {
     provideTextRules(textRules)
-    provideMigratedWrite(migratedWrite)
+    provideOverMigration(overMigration)
     this.core = core
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
     this.definitions = definitionsOf(collections)

@@ -20,7 +20,7 @@ import type { CallRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import type { DocumentRights } from '../rules/document-rights.ts'
 
-interface Caller {
+export interface Caller {
   readonly user: string
   readonly rights: DocumentRights | undefined
   /** With the writes of the call. Undefined if those cannot change the rights. */
@@ -38,7 +38,18 @@ interface Attempts {
   readonly opened: Set<string>
 }
 
-const attemptsOf = new WeakMap<CallRequest, Attempts>()
+const attempted = new WeakMap<CallRequest, Attempts>()
+
+function attemptsOf(request: CallRequest): Attempts {
+  if (!attempted.has(request)) {
+    const record = request.record && decodeRecord(request.record)
+    attempted.set(request, { inheritance: new Inheritance(), record, closed: new Set(), opened: new Set() })
+  }
+  return attempted.get(request)!
+}
+
+export const recordOf = (request: CallRequest): DraftRecord | undefined => request.record && attemptsOf(request).record
+
 const uuids = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
 
 const again = (): HarmonyError =>
@@ -53,14 +64,7 @@ export function deriveIds(
   request: CallRequest,
   { user, rights, rightsAfter, core }: Caller,
 ): () => Promise<void> {
-  const attempts = attemptsOf.get(request) ?? {
-    inheritance: new Inheritance(),
-    record: request.record && decodeRecord(request.record),
-    closed: new Set(),
-    opened: new Set(),
-  }
-  attemptsOf.set(request, attempts)
-  const { inheritance, record, closed, opened } = attempts
+  const { inheritance, record, closed, opened } = attemptsOf(request)
   /** The positions of the unchecked ids: of documents by their encoded form, and of the others. */
   const [keys, others] = [new Map<string, number>(), new Map<string, number>()]
   const unopened = new Set<string>()
@@ -77,17 +81,14 @@ export function deriveIds(
   const holds = inheritance.begin(tx.defaults, { ...draftIds(user, request.run, request.serial, seeds), admits })
   return async () => {
     await tx.documentsWritten()
-    // Most calls need no further run of the rule.
-    let later: ReturnType<typeof rightsAfter> | undefined
-    const after = () => (later ??= rightsAfter())
-    for (const collection of unopened) if ((await after())?.opens(collection)) opened.add(collection)
+    for (const collection of unopened) if ((await rightsAfter())?.opens(collection)) opened.add(collection)
     if (!holds() || [...unopened].some(collection => opened.has(collection))) throw again()
     const idOf = (key: Uint8Array): string => keyText(key.subarray(prefixBytes))
     const created: Uint8Array[] = []
     for (const op of keys.size + others.size === 0 ? [] : tx.writes.ops) {
       if (op.type !== 'put' || !isRow(op.key) || (others.size === 0 && !keys.has(idOf(op.key)))) continue
       const stored = { bytes: op.value, valueFrom: 0, valueTo: op.value.length }
-      if (!rights?.mayRead(op.key, stored) && !(await after())?.mayRead(op.key, stored)) continue
+      if (!rights?.mayRead(op.key, stored) && !(await rightsAfter())?.mayRead(op.key, stored)) continue
       if (keys.has(idOf(op.key))) created.push(op.key)
       if (others.size > 0) for (const [id] of keyText(op.value).matchAll(uuids)) others.delete(id)
     }

@@ -6,7 +6,9 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Transaction, Who } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { issueOf, listed } from '../../collections/schema/validation.ts'
+import type { AuthorFields } from '../../collections/inference/author-fields.ts'
+import { unknownToHost } from '../../collections/inference/revision.ts'
+import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
 import { filled } from '../../core-ports/encoding/blobs.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
@@ -20,7 +22,6 @@ import { inTime } from '../rules/in-time.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
 import type { RulesHost } from '../rules/rules.ts'
 import { timerShareOf } from './fair/tenants.ts'
-import type { PageFields } from './page-fields.ts'
 import { tellsOfSystem } from './system-errors.ts'
 
 type Run = (tx: Transaction, args: unknown) => unknown
@@ -53,7 +54,7 @@ export class GuestCalls {
    * Returns the encoded result, which is empty if there is none.
    * @throws FORBIDDEN, VALIDATION, TOO_LARGE, TIMEOUT, REFUSED, and what the function throws.
    */
-  async run(request: CallRequest, who: Who, tx: CoreTransaction, page?: PageFields): Promise<Uint8Array> {
+  async run(request: CallRequest, who: Who, tx: CoreTransaction, author?: AuthorFields): Promise<Uint8Array> {
     const { name, direct } = request
     const call = this.calls.get(name)
     if (call === undefined)
@@ -63,14 +64,14 @@ export class GuestCalls {
           `the rules of this room have no function "${name}" for guests; check the name, or add it to calls in defineRules`,
         ),
       )
-    if (page !== undefined) tx.defaults.check = page.assertStored
+    tx.defaults.check = author?.onWrite
     tx.defaults.timerShare = timerShareOf(who.id)
     const result = await this.timed(request, tx, async () => {
       const given = decodeArgument(request.args)
       if (typeof call === 'function') return call(calledBy(tx, who), given)
       return call.run(
         calledBy(tx, who),
-        call.args === undefined ? given : await validated(call.args, given, request, page),
+        call.args === undefined ? given : await validated(call.args, given, request, author),
       )
     })
     try {
@@ -135,16 +136,23 @@ export class GuestCalls {
   }
 }
 
+/** K15: no schema of the host strips a field that the page declares. @throws VALIDATION */
+export function assertKnownToHost(author: AuthorFields | undefined): void {
+  const unknown = author?.unknown
+  if (unknown !== undefined) throw invalidDocument(unknown.definition.name, unknown.paths.map(unknownToHost))
+}
+
 /** @throws ForGuest, and what the schema throws. */
 async function validated(
   schema: StandardSchemaV1,
   given: unknown,
   { name, direct }: CallRequest,
-  page?: PageFields,
+  author?: AuthorFields,
 ): Promise<unknown> {
   const result = await schema['~standard'].validate(given)
+  if (result.issues === undefined) author?.onArgument(given, result.value)
   const issues =
-    result.issues === undefined ? (page?.strippedFrom(given, result.value) ?? []) : Array.from(result.issues, issueOf)
+    result.issues === undefined ? (author?.unknown?.paths.map(unknownToHost) ?? []) : Array.from(result.issues, issueOf)
   if (result.issues === undefined && issues.length === 0) return result.value
   const message = `the argument does not fit the schema of "${name}": ${listed(issues)}`
   throw new ForGuest(

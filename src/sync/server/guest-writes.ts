@@ -14,12 +14,14 @@ import { outsideScope } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { AuthorFields } from '../../collections/inference/author-fields.ts'
 import { isNote } from '../../core-ports/merge-notes.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/built-in.ts'
+import type { Inserted } from '../../drafts/life/claims.ts'
 import type { Clock } from '../../platform.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
@@ -37,15 +39,15 @@ import { noRights, type ReadRule } from '../rules/read-rule.ts'
 import type { Rules } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
 import type { Write, WriteRules } from '../rules/write-rules.ts'
-import { deriveIds } from './call-ids.ts'
+import { assertClaim, watchInserts } from './call-claims.ts'
+import { type Caller, deriveIds, recordOf } from './call-ids.ts'
 import { changedBytes } from './changed-bytes.ts'
 import { CommitGroup } from './commit-group.ts'
 import { whileDecoded } from './decoded-load.ts'
 import type { FairSemaphore } from './fair/semaphore.ts'
-import type { GuestCalls } from './guest-calls.ts'
+import { assertKnownToHost, type GuestCalls } from './guest-calls.ts'
 import type { Lane } from './guest-queue.ts'
 import type { RulesInForce } from './guest-rows.ts'
-import { PageFields } from './page-fields.ts'
 import type { WriteOrder } from './quotas.ts'
 import type { RightsWatch } from './rights-watch.ts'
 import type { SealedRows } from './sealed-rows.ts'
@@ -97,6 +99,12 @@ interface Attempt {
   readonly writesMax: number
 }
 
+interface Called {
+  /** Encoded. */
+  readonly result: Uint8Array
+  readonly inserted?: Inserted | undefined
+}
+
 /** A group takes no further write after this time, and waits no longer than `nestedMs` for one. */
 const groupLimits = { writes: 128, ms: 50, nestedMs: 2_000 } as const
 /**
@@ -119,7 +127,8 @@ export class GuestWrites {
   private readonly order: WriteOrder
   private readonly additions = new GuestAdditions()
   private aloneLeft = 0
-  private page: PageFields | undefined
+  /** Those that the page declares. */
+  private fields: Uint8Array | undefined
 
   constructor(host: WritesHost, writer: Writer) {
     this.host = host
@@ -328,33 +337,33 @@ export class GuestWrites {
     ledger.assertMayRun(write)
     backlog?.admit(write)
     if (request.type === 'write' && hasLongValue(request, this.host.limits)) throw tooLong(this.host.limits)
-    const result = await this.time.measured(tx, () => this.apply(tx, request, ledger))
+    const called = await this.time.measured(tx, () => this.apply(tx, request, ledger))
     // The commit would report these errors, but for the whole group.
     await tx.finishDocuments()
     tx.assertOpen()
     tx.writes.assertNotRefused()
-    return { result: result ?? new Uint8Array(0), changedBytes: await changedBytes(tx, this.writer.rights) }
+    return { result: new Uint8Array(0), ...called, changedBytes: await changedBytes(tx, this.writer.rights) }
   }
 
   /** @param fields Those of the page's schemas, for all later calls. */
   declare(fields: Uint8Array): void {
-    this.page = new PageFields(this.host.documents?.definitions ?? [], new Uint8Array(fields))
+    this.fields = new Uint8Array(fields)
   }
 
-  /** Returns the result of a call. */
   private async apply(
     tx: CoreTransaction,
     request: WriteRequest | CallRequest,
     ledger: WriteLedger,
-  ): Promise<Uint8Array | undefined> {
+  ): Promise<Called | undefined> {
     const { rules, readRule } = this.host
     const isMember = rules.access !== undefined && (await readRule.admits(this.writer.who, tx)) === 'member'
-    const { who, rights } = this.writer
+    const { rights } = this.writer
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
-    if (isMember && request.name === returnCall) return this.host.sealed.takeBack(tx, request)
+    if (isMember && request.name === returnCall) return { result: await this.host.sealed.takeBack(tx, request) }
     const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
     if (builtIn !== undefined) {
       const { documents, limits } = this.host
+      if (request.record !== undefined) await assertClaim(request, ledger)
       const numbering = documents?.numbering
       const { write, increments } = await writeOfDraft(
         tx,
@@ -369,18 +378,38 @@ export class GuestWrites {
       return undefined
     }
     if (isDraft(request)) this.recordDraft(tx, request, ledger)
-    const readable = async () => this.host.documents && (await rights.in(tx.reads.version!, tx)).documents
-    const rightsAfter = async () => {
+    return this.call(tx, request)
+  }
+
+  /** Runs a function of the rules. */
+  private async call(tx: CoreTransaction, request: CallRequest): Promise<Called> {
+    const { documents, calls } = this.host
+    const ofAuthor = recordOf(request)?.fields
+    const fields = ofAuthor instanceof Uint8Array ? ofAuthor : this.fields
+    const author = fields && new AuthorFields(documents?.definitions ?? [], fields)
+    // Only a draft has been on a screen with ids of its own.
+    const caller = isDraft(request) ? await this.callerIn(tx) : undefined
+    const settle = caller ? deriveIds(tx, request, caller) : () => tx.documentsWritten()
+    const inserted = caller && ofAuthor !== undefined ? watchInserts(tx, documents, caller) : undefined
+    const result = await calls.run(request, this.writer.who, tx, author)
+    await settle()
+    assertKnownToHost(author)
+    // For a call or a page of 0.5, a new version is how an app drops fields.
+    if (ofAuthor) await author?.assertMigrated()
+    return { result, inserted: await inserted?.() }
+  }
+
+  private async callerIn(tx: CoreTransaction): Promise<Caller> {
+    const { documents, readRule, core } = this.host
+    const { who, rights } = this.writer
+    const read = async () => {
       const isInput = rights.inputsAt(tx.reads.version!)
       return tx.writes.ops.some(({ key }) => isInput(key)) ? (await readRule.run(who, tx, true)).documents : undefined
     }
-    // Only a draft has been on a screen with ids of its own.
-    const settle = isDraft(request)
-      ? deriveIds(tx, request, { user: who.id, rights: await readable(), rightsAfter, core: this.host.core })
-      : () => tx.documentsWritten()
-    const result = await this.host.calls.run(request, who, tx, this.page)
-    await settle()
-    return result
+    // Most calls need no further run of the rule.
+    let later: ReturnType<typeof read> | undefined
+    const before = documents && (await rights.in(tx.reads.version!, tx)).documents
+    return { user: who.id, rights: before, rightsAfter: () => (later ??= read()), core }
   }
 
   /** For a draft that must not run twice. Only a member can merge its effect back into the room. */

@@ -19,8 +19,11 @@ import type { OutcomeSpan, VisitorTab } from './guest-rows.ts'
 
 export type WriteAnswer = Answer & { readonly type: 'written' | 'error' }
 
-/** The answer is encoded as on the wire, with 0 for its number and its version. */
-export type StoredOutcome = readonly [serial: number, answer: Uint8Array]
+/**
+ * The answer is encoded as on the wire, with 0 for its number and its version. What it has inserted
+ * stands beside it, where a host of 0.5 does not look.
+ */
+export type StoredOutcome = readonly [serial: number, answer: Uint8Array, inserted?: readonly number[]]
 
 interface OutcomeRow {
   readonly day: number
@@ -33,6 +36,8 @@ const shortMessageMax = 500
 
 export function storedOutcome(serial: number, answer: WriteAnswer): StoredOutcome {
   const encode = (one: Answer): Uint8Array => encodeHostMessage({ type: 'answer', number: 0, answer: one })
+  if (answer.type === 'written' && answer.inserted)
+    return [serial, encode({ ...answer, inserted: undefined }), answer.inserted]
   const bytes = encode(answer)
   if (answer.type === 'written' || bytes.length <= refusalBytesMax) return [serial, bytes]
   return [serial, encode({ ...answer, issues: undefined, message: answer.message.slice(0, shortMessageMax) })]
@@ -51,10 +56,10 @@ export async function findOutcome(
     if (serial < first || serial > last) continue
     const rows = await tx.entriesOf([rowOf(visitor, run, last)], readDefaults, undefined)
     const { at, value } = nextRow(new EntryReader(rows))
-    const bytes = (value as OutcomeRow | undefined)?.outcomes.find(([one]) => one === serial)?.[1]
+    const [, bytes, inserted] = (value as OutcomeRow | undefined)?.outcomes.find(([one]) => one === serial) ?? []
     const message = bytes && decodeHostMessage(bytes)
     if (message?.type !== 'answer') continue
-    if (message.answer.type === 'written') return { ...message.answer, version: at }
+    if (message.answer.type === 'written') return { ...message.answer, version: at, inserted }
     if (message.answer.type === 'error') return message.answer
   }
   return undefined

@@ -14,12 +14,14 @@ import { nextRow } from '../../core-ports/own-row.ts'
 import { afterDrafts, hasPassed, type Watermark } from '../../core-ports/serial-gaps.ts'
 import { blockedRow } from '../../database/guest-access.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import type { Inserted } from '../../drafts/life/claims.ts'
 import type { Clock } from '../../platform.ts'
 import { ForGuest, limited } from '../protocol/errors.ts'
 import { type Sequence, writeWindowOf } from '../protocol/pipelining.ts'
 import { type CallRequest, isDraft, visitorName, type WriteRequest } from '../protocol/requests.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { type Admitted, isBlockedBy } from './blocked-guests.ts'
+import { recordOf } from './call-ids.ts'
 import { CallResult, tabResultRow } from './call-results.ts'
 import type { VisitorTab } from './guest-rows.ts'
 import {
@@ -53,6 +55,7 @@ export interface PendingWrite {
 interface Executed {
   /** Encoded. */
   readonly result: Uint8Array
+  readonly inserted?: Inserted | undefined
   readonly changedBytes: number
 }
 
@@ -138,6 +141,9 @@ export class WriteLedger {
     // D16: a clone of this outbox has used the serial.
     if (this.hasPassed(write) && isFirstAttempt(write)) throw forgotten()
     const stored = tab && (await findOutcome(tx, visitor, tab, request.serial))
+    // A tab of 0.5 may repeat what a newer one has sent.
+    if (stored?.type === 'written' && request.type === 'call' && recordOf(request)?.fields === undefined)
+      return { ...stored, inserted: undefined }
     if (stored !== undefined) return stored
     if (tab?.isMerged && this.hasPassed(write)) throw merged()
     const doneAt = tab !== undefined && this.hasPassed(write) && hasCommitted(tab, write) ? tab.at : undefined
@@ -147,6 +153,14 @@ export class WriteLedger {
     const used = this.usedRow(request)
     const use = used && nextRow(new EntryReader(await tx.entriesOf([used], readDefaults, undefined)))
     return use?.at ? { type: 'written', version: use.at } : undefined
+  }
+
+  /** For an unacknowledged draft of this outbox, which may be part of this commit. */
+  async insertedBy(serial: number): Promise<Inserted | undefined> {
+    const own = this.outcomes.find(([one]) => one === serial)
+    if (own !== undefined) return own[2]
+    const stored = this.tab && (await findOutcome(this.tx, this.author.visitor, this.tab, serial))
+    return stored?.type === 'written' ? stored.inserted : undefined
   }
 
   /** @throws ForGuest */
@@ -163,7 +177,7 @@ export class WriteLedger {
   }
 
   /** @throws ForGuest above the quota, without a change. */
-  addWrite({ request }: PendingWrite, { result, changedBytes }: Executed): WriteAnswer {
+  addWrite({ request }: PendingWrite, { result, inserted, changedBytes }: Executed): WriteAnswer {
     const { tx, day } = this
     const { limits } = this.host
     const { who, visitor, account } = this.author
@@ -176,7 +190,7 @@ export class WriteLedger {
     if (used !== undefined) tx.change({ type: 'put', key: used, value: encodeValue(day) })
     this.bytes += bytes
     this.serial = request.serial
-    return this.addOutcome(request, { type: 'written', version: 0, result })
+    return this.addOutcome(request, { type: 'written', version: 0, result, inserted })
   }
 
   addOutcome(request: PendingWrite['request'], answer: WriteAnswer): WriteAnswer {

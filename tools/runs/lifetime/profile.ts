@@ -78,10 +78,10 @@ export class Profile {
           () => file.refuse(draft, reason, code),
           () => ({ type: 'refused', draft: { ...draft, reason, code } }),
         ),
-      remove: (draft, version, result) =>
+      remove: (draft, version, result, inserted) =>
         call(
           () => file.remove(draft, version),
-          () => ({ type: 'removed', id: draft.id, version, result }),
+          () => ({ type: 'removed', id: draft.id, version, result, inserted }),
         ),
       drafts: () => call(() => file.drafts()),
       keepDefaults: (...given) => call(() => file.keepDefaults(...given)),

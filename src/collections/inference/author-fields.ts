@@ -1,0 +1,91 @@
+/**
+ * Watches one run of a mutator that an app with other schemas has called. Apps rely on schemas to
+ * strip fields, so only the author's declaration tells that a stripped value was meant to be stored.
+ */
+import { HarmonyError } from '../../base/errors.ts'
+import type { AuthorCheck } from '../../database/collection-layer.ts'
+import type { Fields } from '../format/layout.ts'
+import { fieldOf, type Path } from '../format/values.ts'
+import { DeclaredFields } from '../schema/declared-fields.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { loadOverMigration } from './loaded.ts'
+import { missingIn } from './unknown-fields.ts'
+
+/** An input with values that its author declares, and that this schema does not. */
+export interface Stripped {
+  readonly definition: Definition
+  /** Of the author's schema. */
+  readonly version: number
+  readonly given: Fields
+  readonly paths: readonly Path[]
+  /** The documents that may have those values under new names. */
+  readonly results: readonly Fields[]
+}
+
+/** A guest chooses the argument, and each of these fields is looked up in all collections. */
+const strippedMax = 256
+
+export class AuthorFields implements AuthorCheck {
+  private readonly definitions: readonly Definition[]
+  private readonly declared: DeclaredFields
+  private readonly stripped: Stripped[] = []
+  /** The documents of the collections whose fields the schema of the argument has stripped. */
+  private readonly written = new Map<string, Fields[]>()
+
+  constructor(definitions: readonly Definition[], fields: Uint8Array) {
+    this.definitions = definitions
+    this.declared = new DeclaredFields(fields)
+  }
+
+  readonly onWrite: AuthorCheck['onWrite'] = (collection, given, document, stored) => {
+    const definition = this.definitions.find(({ name }) => name === collection)
+    if (definition === undefined) return
+    const results = [document as Fields]
+    this.written.get(collection)?.push(...results)
+    this.note(definition, given, missingIn(document, given, true), results)
+    // It stores the value under its former name, where the app no longer looks.
+    if (fieldsOf(definition).passesUndeclared && definition.version > 1)
+      this.note(definition, given, missingIn(stored ?? {}, given, true), results, definition.version - 1)
+  }
+
+  /** For the schema of an argument, which may be a document, or have one in a field. */
+  onArgument(given: unknown, made: unknown): void {
+    const paths = missingIn(made, given).slice(0, strippedMax)
+    for (const definition of paths.length === 0 ? [] : this.definitions) {
+      const results: Fields[] = []
+      this.written.set(definition.name, results)
+      this.note(definition, given, paths, results)
+      for (const step of new Set(paths.map(path => path[0]!))) {
+        const inner = paths.filter(path => path[0] === step).map(path => path.slice(1))
+        this.note(definition, fieldOf(given, step), inner, results)
+      }
+    }
+  }
+
+  /** The first input with fields of a schema that is not older than this one. */
+  get unknown(): Stripped | undefined {
+    return this.stripped.find(({ version, definition }) => version >= definition.version)
+  }
+
+  assertKnown(): void {
+    const { unknown } = this
+    if (unknown === undefined) return
+    const field = `"${unknown.paths[0]!.join('.')}" of "${unknown.definition.name}"`
+    throw new HarmonyError(
+      'VERSION_MISMATCH',
+      `it writes the field ${field}, which the schema here lacks; update the app`,
+    )
+  }
+
+  async assertMigrated(): Promise<void> {
+    const older = this.stripped.filter(one => one.version < one.definition.version && one.results.length > 0)
+    if (older.length > 0) await (await loadOverMigration()).assertConverted(older)
+  }
+
+  private note(definition: Definition, given: unknown, among: Path[], results: Fields[], versionMax?: number): void {
+    const { paths, version } = this.declared.unknownAmong(among, definition)
+    if (paths.length > 0 && version <= (versionMax ?? version))
+      this.stripped.push({ definition, version, given: given as Fields, paths, results })
+  }
+}

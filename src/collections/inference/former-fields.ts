@@ -1,0 +1,43 @@
+/**
+ * A pending mutator has written fields of an earlier version, which the schema now strips. That is
+ * right if `migrate` drops them too, or if the mutator has converted them as `migrate` does.
+ */
+import type { Fields } from '../format/layout.ts'
+import { fieldOf, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
+import { placeOf } from '../schema/field-tree.ts'
+import type { Place } from '../schema/watched-fields.ts'
+import type { Stripped } from './author-fields.ts'
+import { Probes, varied } from './probes.ts'
+import { completed } from './without-base.ts'
+
+/** @throws VALIDATION */
+export async function assertConverted(all: readonly Stripped[]): Promise<void> {
+  /** An import has the same fields in thousands of documents. */
+  const known = new Map<string, readonly Place[]>()
+  for (const { definition, version, given, paths, results } of all) {
+    const probes = new Probes(definition, version)
+    const change = Object.fromEntries(paths.map(([name]) => [name, fieldOf(given, name!)]))
+    const input = await completed(probes, change, results[0]!)
+    const meant = await probes.run(input)
+    for (const path of paths) {
+      const field = `${definition.name}.${placeOf(path).join('.')}`
+      const places = known.get(field) ?? (await placesOf(probes, input, path))
+      const isStored = (place: Place): boolean =>
+        [given, ...results].some(one => isSame(valueAt(meant, place), valueAt(one, place)))
+      if (places === undefined || !places.every(isStored))
+        throw probes.refusal(`writes the former field "${path.join('.')}"; let its mutator convert the argument`)
+      known.set(field, places)
+    }
+  }
+}
+
+/** Where `migrate` puts the value at this path. Undefined if it fails. */
+async function placesOf(probes: Probes, input: Fields, path: Path): Promise<Place[] | undefined> {
+  const [sample] = await probes.samples([input])
+  if (sample === undefined) return undefined
+  if (path.length === 1) return probes.dependents(sample, `${path[0]}`)
+  const places: Place[] = []
+  for (const other of [varied(valueAt(input, path)), undefined, ...probes.literals])
+    places.push(...(await probes.effectOf(sample, withValueAt(input, path, other))).places)
+  return places
+}

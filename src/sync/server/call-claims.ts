@@ -1,0 +1,51 @@
+/** The host's side of D30: it tells what a mutator has inserted, and the page refuses the edits. */
+import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { checksumOf, claimIn, type Inserted, isDisplaced } from '../../drafts/life/claims.ts'
+import { decodeArgument } from '../../drafts/record/arguments.ts'
+import { ForGuest } from '../protocol/errors.ts'
+import type { CallRequest } from '../protocol/requests.ts'
+import { isRow } from '../protocol/rows.ts'
+import type { HostDocuments } from '../rules/host-documents.ts'
+import { type Caller, recordOf } from './call-ids.ts'
+import type { WriteLedger } from './write-ledger.ts'
+
+/**
+ * Call it before the function runs, and the result when its documents are written. That leaves out
+ * the documents that the caller may not read (U12).
+ */
+export function watchInserts(
+  tx: CoreTransaction,
+  documents: HostDocuments | undefined,
+  { rights, rightsAfter }: Caller,
+): () => Promise<Inserted | undefined> {
+  const checksums = new Map<string, number>()
+  const nameOf = (collection: string, id: Uint8Array): string => `${collection.length} ${collection}${keyText(id)}`
+  tx.defaults.onInsert = (collection, id) =>
+    checksums.set(nameOf(collection, encodeId(id, 'id')), checksumOf({ collection, id }))
+  return async () => {
+    const readable = new Set<string>()
+    for (const op of checksums.size === 0 ? [] : tx.writes.ops) {
+      const owner = isRow(op.key) ? documents?.ownerOf(op.key) : undefined
+      if (op.type !== 'put' || owner === undefined || owner.index !== undefined) continue
+      const name = nameOf(owner.definition.name, op.key.subarray(prefixBytes))
+      const stored = { bytes: op.value, valueFrom: 0, valueTo: op.value.length }
+      if (checksums.has(name) && (rights?.mayRead(op.key, stored) || (await rightsAfter())?.mayRead(op.key, stored)))
+        readable.add(name)
+    }
+    return readable.size === 0 ? undefined : [...checksums].flatMap(([name, one]) => (readable.has(name) ? one : []))
+  }
+}
+
+/**
+ * For an edit that has left before the answer to its creator.
+ * @throws ForGuest, which sends it back with all later drafts.
+ */
+export async function assertClaim(request: CallRequest, ledger: WriteLedger): Promise<void> {
+  const creator = recordOf(request)?.creator
+  const claim = creator === undefined ? undefined : claimIn(decodeArgument(request.args))
+  if (claim !== undefined && isDisplaced(claim, await ledger.insertedBy(creator!)))
+    throw new ForGuest(new HarmonyError('TIMEOUT', 'a mutator before this draft has taken another id'))
+}
