@@ -100,11 +100,12 @@ describe('a power failure at every write and sync of a peer', () => {
             return run
           }
           const whole = crashed()
-          const before = whole.operations
+          const { operations: before, acknowledged } = whole
           expect(whole.open() && whole.compare()).toBe(true)
           const recovery = whole.operations - before
-          // After an early crash, a recovery has only four.
-          expect(recovery).toBeGreaterThanOrEqual(4)
+          // A store that was closed in time opens without a write.
+          if (!script.closings.has(acknowledged) && acknowledged < script.writes.length)
+            expect(recovery).toBeGreaterThanOrEqual(4)
           const seconds = isDeep ? recovery : Math.min(recovery, 6)
           for (let n = 0; n < seconds; n++) {
             const run = crashed()
