@@ -119,7 +119,7 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
   const tell = onEvent && outsideCore(nodeClock, onEvent)
   const layer =
     collections &&
-    (await import('../../src/collections/layer.ts')).collectionLayer(collections, tell, !isGuest(cluster))
+    (await import('../../src/collections/layer.ts')).collectionLayer(collections, tell, !isGuest(cluster), warn)
   await layer?.load?.(mutators !== undefined)
   if (isGuest(cluster)) return openGuest(use, cluster, options, layer)
   const directory = await openStorageOf(options)

@@ -12,14 +12,18 @@ import type { LiveTotalsOf, Summable, TotalDefinition, TotalsOf, TotalTypes } fr
 type Output<S extends StandardSchemaV1> = StandardSchemaV1.InferOutput<S>
 type Input<S extends StandardSchemaV1> = StandardSchemaV1.InferInput<S>
 
-/** The fields of a document that an index can have as columns. */
-export type Column<T> = { [F in FieldNames<T>]: Element<Field<T, F>> extends Indexable ? F : never }[FieldNames<T>]
-type TextField<T> = {
-  [F in FieldNames<T>]: Element<Field<T, F>> extends string | null | undefined ? F : never
-}[FieldNames<T>]
-type IdColumn<T> = {
+/** The index signature of a loose object would absorb the names of its fields. */
+type Declared<T> = { [F in keyof T as string extends F ? never : F]: T[F] }
+type ColumnsWith<T, V> = { [F in FieldNames<T>]: Element<Field<T, F>> extends V ? F : never }[FieldNames<T>]
+type IdsOf<T> = {
   [F in FieldNames<T>]: Field<T, F> extends string | number | bigint | Uint8Array ? F : never
 }[FieldNames<T>]
+type Words = string | null | undefined
+
+/** The fields of a document that an index can have as columns. */
+export type Column<T> = ColumnsWith<T, Indexable> | ColumnsWith<Declared<T>, Indexable>
+type TextField<T> = ColumnsWith<T, Words> | ColumnsWith<Declared<T>, Words>
+type IdColumn<T> = IdsOf<T> | IdsOf<Declared<T>>
 
 /** An index of a collection: a list of fields, or an object for a unique or a full-text index. */
 export type IndexDefinition<T> =
@@ -116,7 +120,9 @@ export type DefineCollection = <
   const K extends IdColumn<Output<S>>,
   const I extends Readonly<Record<string, IndexDefinition<Output<S>>>> = NoNames,
   const R extends { readonly [F in Column<Output<S>>]?: string } = NoNames,
-  const D extends Readonly<Record<string, TotalDefinition<Column<Output<S>>, Summable<Output<S>>>>> = NoNames,
+  const D extends Readonly<
+    Record<string, TotalDefinition<Column<Output<S>>, Summable<Output<S> | Declared<Output<S>>>>>
+  > = NoNames,
 >(
   definition: CollectionOptions<S, K, I, R, D> & TakesItsOutput<S>,
 ) => CollectionDefinition<

@@ -19,6 +19,9 @@ import { documentsIn, readersIn } from './transaction.ts'
 import { loadTextRules } from './words/loaded.ts'
 import { WriteOrder } from './write/order.ts'
 
+/** The names in a warning may come from data, so they have no bound. */
+const warningsMax = 100
+
 /**
  * @param onEvent Called with `duplicate` events.
  * @param builds False for guests: the host builds indexes, and migrates documents.
@@ -28,8 +31,16 @@ export function collectionLayer<C extends CollectionDefinitions>(
   given: C,
   onEvent: (event: DatabaseEvent) => void = () => {},
   builds = true,
+  onWarning?: (message: string) => void,
 ): CollectionLayer<C> {
-  return layerOf(definitionsOf(given, builds), onEvent, builds)
+  const warned = new Set<string>()
+  const warn = (message: string): void => {
+    if (warned.has(message) || warned.size === warningsMax) return
+    warned.add(message)
+    onWarning?.(message)
+  }
+  const definitions = definitionsOf(given, builds).map(one => ({ ...one, warn: onWarning && warn }))
+  return layerOf(definitions, onEvent, builds)
 }
 
 /** As `collectionLayer`, for definitions that are checked already. */

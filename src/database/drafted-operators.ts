@@ -27,6 +27,7 @@ const hasIncrement = (kind: unknown): boolean =>
 
 /** The change with each operand in the place of its operator. */
 export function operandsOf(change: object): Fields {
+  if (!Object.values(change).some(isOperator)) return change as Fields
   const plain = (value: unknown): unknown =>
     !isOperator(value) ? value : value.kind === 'patch' ? operandsOf(value.operand as Fields) : value.operand
   return Object.fromEntries(Object.entries(change).map(([name, value]) => [name, plain(value)]))

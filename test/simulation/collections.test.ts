@@ -30,12 +30,12 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
+    file: 'src/collections/inference/changed-document.ts',
+    edits: [['made = yield* validatedChange(', `made = ${without('K5')} ? input : yield* validatedChange(`]],
+  },
+  {
     file: 'src/collections/write/edits.ts',
     edits: [
-      [
-        'let made = yield* validatedChange(',
-        `let made = ${without('K5')} ? withoutUndefined(given) : yield* validatedChange(`,
-      ],
       ['const made = yield* validatedChange(', `const made = ${without('K5')} ? given : yield* validatedChange(`],
     ],
   },

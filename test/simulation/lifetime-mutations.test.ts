@@ -55,8 +55,11 @@ const breaches: readonly Breach[] = [
     needs: ['operators', 'offline'],
     file: 'src/collections/drafted/argument.ts',
     edits: [
-      ['import { takenChange,', 'import { applied, takenChange,'],
-      ['= takenChange(definition, second)', '= applied(definition, seen(first), second)'],
+      ['import { mapChange,', 'import { applied, mapChange,'],
+      [
+        '= takenChange(definition, second)',
+        '= Object.fromEntries(Object.keys(second).map(one => [one, applied(definition, seen(first), second)[one]]))',
+      ],
     ],
   },
   {
@@ -67,8 +70,8 @@ const breaches: readonly Breach[] = [
     file: 'src/collections/drafted/edit.ts',
     edits: [
       [
-        '  const author = namesIn(names)\n  const fields',
-        'const author = namesIn(names); if (draft.fields.likes) current = { ...current, ...(yield* resolved(definition, current, draft.fields)) }; const fields',
+        '  const tagged = merged(',
+        'if (write === "update" && fields.likes) current = yield* awaited(editOf(fields, {}).decide(current)); const tagged = merged(',
       ],
     ],
   },

@@ -94,6 +94,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
         options.collections,
         tell,
         !isGuest(cluster),
+        warn,
       )
     // A browser never retries a failed dependency of a module. After the opening, such a failure
     // would leave the screen empty, without an error for the app to show.

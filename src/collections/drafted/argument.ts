@@ -7,11 +7,13 @@
  * The argument is a value: `{ version, document }` for insert and put, `{ version, id, change }`
  * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
- * `isBlind` says that the page had not seen the document. An update has `input` with the
- * fields that `change` has as output. `drafts/record/creators.ts` may add `creators`.
- * A delete has `names` only to say `isBlind`. For operators, see D28.
+ * `isBlind` says that the page had not seen the document, `variants` is from `names.ts`, and
+ * `previewed` from `previewedIn`. An update has `input` with the fields that `change` has as
+ * output. `drafts/record/creators.ts` may add `creators`. A delete has `names` only to say
+ * `isBlind`. For operators, see D28.
  */
 
+import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { equalBytes } from '../../base/bytes.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
@@ -19,14 +21,17 @@ import type { DraftedArgument, DraftedWrite } from '../../database/collection-la
 import { operandsOf, packOperators } from '../../database/drafted-operators.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { copyOf, encoded, withoutUndefined } from '../format/values.ts'
-import { type DeclaredNames, declaredNames, namesIn } from '../inference/declared-names.ts'
+import { copyOf, encoded, fieldOf, type Path, valueAt, withoutUndefined } from '../format/values.ts'
+import type { DeclaredNames } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { takenChange, withoutOperators } from '../schema/operators.ts'
+import { digestOf } from '../schema/drawn-ids.ts'
+import { isOfType } from '../schema/field-types.ts'
+import { mapChange, takenChange, ValueSet, withoutOperators } from '../schema/operators.ts'
+import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
-import { isCertain, withDefaults } from './operands.ts'
+import { namesOfDraft, type Variant } from './names.ts'
 import { outputOf } from './output.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
@@ -41,8 +46,8 @@ export function draftedArgument(
   recent: RecentDocuments,
 ): DraftedArgument {
   const { name, key, version } = definition
-  const seen = (id: unknown): Fields | undefined => {
-    const bytes = recent.sample(documentName(name, id))
+  const seen = (id: unknown, source?: 'screen' | 'commit'): Fields | undefined => {
+    const bytes = recent.sample(documentName(name, id), source)
     return bytes && storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)
   }
   const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {
@@ -69,56 +74,62 @@ export function draftedArgument(
     throw invalid(`update takes an object with the changed fields, not ${shown(second)}`)
   assertNoRow(definition, second)
   const given = takenChange(definition, second)
-  assertChange(definition, first, given)
-  const plain = withoutOperators(given)
-  const stored = () => seen(first)
-  const output = outputOf(definition, first, plain, stored)
-  const change = {
-    ...withDefaults(definition, given, stored, fields => outputOf(definition, first, fields, stored)),
-    ...output,
-  }
-  const argument = packOperators({ version, id: first, change, names: namesOf(write, first, operandsOf(change)) })
-  const inputs = Object.keys(output).map(field => [field, given[field]])
+  const output = outputOf(definition, first, given, () => seen(first))
+  const change = { ...given, ...output }
+  const previewed = previewedIn(change, source => seen(first, source))
+  const names: DeclaredNames = { ...namesOf(write, first, change), ...(previewed.length > 0 && { previewed }) }
+  assertChange(definition, first, given, names['variants'] as Variant[] | undefined)
+  warnOfStripped(definition, withoutOperators(given))
+  const argument = packOperators({ version, id: first, change, names })
+  const inputs = Object.keys(withoutOperators(output)).map(field => [field, given[field]])
   const input = Object.fromEntries(inputs)
   const bytes = inputs.length === 0 ? undefined : encoded(input)
   return bytes !== undefined && bytes.length <= inputBytesMax ? { ...argument, input } : argument
 }
 
 /** Refuses what is wrong whatever the rest of the document is. The run validates the whole. */
-function assertChange({ name, key, schema }: Definition, id: unknown, change: Fields): void {
+function assertChange(
+  { name, key, schema }: Definition,
+  id: unknown,
+  change: Fields,
+  variants: readonly Variant[] = [],
+): void {
   if (change[key] !== undefined && !equalBytes(encodeId(change[key], key), encodeId(id, key))) {
     const message = 'an update cannot change the id; delete the document, and insert another one'
     throw invalidDocument(name, [{ message, path: [key] }])
   }
+  // Without its tag, a union may judge the change by another variant than the stored one.
+  const undecided = new Set(variants.map(([place]) => place[0]))
+  if (undecided.has(undefined)) return
   // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
   const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(operandsOf(change))), [key]: Symbol() })
   const issues = Array.from(result?.issues ?? []).flatMap(issue => {
     const [field, ...inner] = issueOf(issue).path
-    if (field === undefined || field === key || !Object.hasOwn(change, field)) return []
+    if (field === undefined || field === key || undecided.has(`${field}`) || !Object.hasOwn(change, field)) return []
     return !isOperator(change[field]) || isCertain(issue, change[field], inner) ? issueOf(issue) : []
   })
   if (issues.length > 0) throw invalidDocument(name, issues)
 }
 
-/** @param stored Returns the document that the draft changes. Few schemas need it. */
-export function namesOfDraft(
-  definition: Definition,
-  write: 'put' | 'update',
-  fields: Fields,
-  stored: () => Fields | undefined,
-): DeclaredNames {
-  const { key } = definition
-  const documents = (): Fields[] => {
-    const before = stored()
-    return [before ?? [], write === 'put' ? fields : withoutUndefined({ ...before, ...fields })].flat()
-  }
-  // The wrong id keeps the schema from running checks and transforms of the whole document.
-  const input = { ...fields, [key]: Symbol() }
-  let names = declaredNames(definition, input, documents)
-  if (write === 'put') return names
-  // A union looks no further without its tag.
-  if (!namesIn(names)([])?.has(key)) names = declaredNames(definition, { ...stored(), ...input }, documents)
-  // An update leaves the other fields alone in any case.
-  const declared = namesIn(names)([])
-  return { ...names, '[]': Object.keys(input).filter(name => declared?.has(name)) }
+/** Whether an issue of an operand holds for any stored value. A bound, for example, does not. */
+function isCertain(issue: StandardSchemaV1.Issue, value: unknown, [step, ...rest]: Path): boolean {
+  if (step === undefined || !isOperator(value)) return value !== undefined && isOfType(issue)
+  return value.kind === 'patch'
+    ? isCertain(issue, fieldOf(value.operand, step), rest)
+    : value.kind === 'arrayUnion' && isOfType(issue)
+}
+
+/** The checksums of the operands of `arrayRemove` that only a pending draft has shown. */
+function previewedIn(change: Fields, read: (source: 'screen' | 'commit') => Fields | undefined): number[] {
+  const digests: number[] = []
+  mapChange(change, (value, place) => {
+    if (!isOperator(value) || value.kind !== 'arrayRemove') return
+    const [shown, committed] = [read('screen'), read('commit')].map(
+      one => one && new ValueSet([valueAt(one, place)].flat()),
+    )
+    // Without a committed document, a text or number is taken to be stored as it was shown.
+    for (const one of value.operand as unknown[])
+      if (shown?.has(one) && !(committed?.has(one) ?? typeof one !== 'object')) digests.push(digestOf(one))
+  })
+  return digests
 }

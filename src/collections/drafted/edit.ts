@@ -1,12 +1,14 @@
 /** The edit that a draft of `db.draft` becomes when it runs, on this device or on a host. */
 
 import { HarmonyError } from '../../base/errors.ts'
-import { invalid } from '../../core-ports/options.ts'
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { invalid, isArray } from '../../core-ports/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
 import { type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
-import { fieldOf, isRecord } from '../format/values.ts'
+import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
+import type { Run } from '../inference/changed-document.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../inference/declared-names.ts'
 import { loadOverMigration } from '../inference/loaded.ts'
 import { migrated } from '../inference/migrated-document.ts'
@@ -14,10 +16,11 @@ import type { OldWrite, Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { resolved } from '../schema/operators.ts'
+import { digestOf } from '../schema/drawn-ids.ts'
+import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
-import { namesOfDraft } from './argument.ts'
+import { namesFor, namesOfDraft } from './names.ts'
 
 /**
  * @param packed From an outbox, or from a guest.
@@ -46,10 +49,9 @@ export function draftedEdit(
     if (from === version) return insertedOf(definition, fields)
     return migrated(fields, from, definition).then(document => insertedOf(definition, document))
   }
-  const editOf = (given: Fields): Edit =>
-    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, defaults)
+  const editOf = (given: Fields, run?: Run): Edit =>
+    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, defaults, run)
   const edit = editOf(fields)
-  const author = namesIn(names)
   const over = (plain: Edit, decide: (current: Fields, stored?: StoredBytes) => Soon<Fields>): Edit => ({
     ...plain,
     decide: (current, stored) => (current === undefined ? plain.decide(current) : decide(current, stored)),
@@ -57,22 +59,23 @@ export function draftedEdit(
   if (from === version) {
     return over(edit, current => carriedOut(withNames(definition, { write, fields, names, editOf }, current)))
   }
-  const old: OldWrite = {
+  const old: Omit<OldWrite, 'author'> = {
     write,
     from,
     fields: { ...fields, ...made },
-    author,
     base,
     isOutput: write === 'put' || !!base,
   }
+  // A field that the new version has dropped is no typing error.
+  const quiet = { ...definition, warn: undefined }
   const migrating = (plain: Edit): Edit =>
     over(plain, async (current, stored) => {
       // A document that is not rewritten yet also has what others have written since the base.
       const isOld = stored !== undefined && schemaVersionOf(stored) === from
       const based = isOld ? { ...old, base: storedFields(stored, name) } : old
-      const update: Update = (one, change) =>
-        updateOf(definition, current[definition.key], change, defaults).decide(one)
-      return (await loadOverMigration()).migratedWrite(definition, based, current, update)
+      const author = namesFor(names, merged(based.base, fields))
+      const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
+      return (await loadOverMigration()).migratedWrite(quiet, { ...based, author }, current, update)
     })
   return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))
 }
@@ -85,36 +88,57 @@ interface NamedDraft {
   readonly write: 'put' | 'update'
   readonly fields: Fields
   readonly names: DeclaredNames | undefined
-  editOf(given: Fields): Edit
+  editOf(given: Fields, run: Run): Edit
 }
 
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
 function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
-  const { write, names, editOf } = draft
-  const author = namesIn(names)
-  const fields = yield* resolved(
-    definition,
-    current,
-    draft.fields,
-    at => author(at.slice(0, -1))?.has(at.at(-1)) === true,
-  )
-  const isKnown = author([])?.has(definition.key) === true
+  const { write, fields, names, editOf } = draft
+  const { isBlind, previewed, ...recorded } = names ?? {}
+  const digests = isArray(previewed) ? new Set(previewed) : undefined
+  const doubtOf = (operand: unknown) => (digests?.has(digestOf(operand)) ? 'came from a pending draft' : undefined)
   /** The names follow from the draft alone, and not from a document that may have changed. */
-  let isExact = isKnown
-  const stored = (): Fields => {
+  let isExact = true
+  const namesWith = (seen: () => Fields | undefined) =>
+    namesOfDraft(definition, write, fields, seen, 'variants' in recorded)
+  const ownNames = namesWith(() => {
     isExact = false
     return current
-  }
-  const own = namesIn(namesOfDraft(definition, write, fields, stored))
+  })
+  const tagged = merged(current, fields)
+  const author = namesFor(recorded, tagged)
+  const isKnown = author([])?.has(definition.key) === true
+  // The usual case: both schemas declare the same, so the draft is a direct call.
+  if (isKnown && isSame(recorded, ownNames)) return (yield* awaited(editOf(fields, { doubtOf }).decide(current)))!
+  isExact &&= isKnown
+  const own = namesFor(ownNames, tagged)
   // A blind author could not learn all its names, so this schema is asked in the same way.
-  const newer = names?.isBlind && !isExact ? namesIn(namesOfDraft(definition, write, fields, () => undefined)) : own
-  const given = withFieldsOf(fields, current, { wider: newer, narrower: author, onlyAbsent: !isExact })
-  const made = (yield* awaited(editOf(given).decide(current)))!
-  if (isKnown) return withFieldsOf(made, fields, { wider: author, narrower: own })
-  if (write === 'put') return made
+  const newer =
+    isBlind && !isExact
+      ? namesFor(
+          namesWith(() => undefined),
+          tagged,
+        )
+      : own
+  const schemas = { wider: newer, narrower: author, onlyAbsent: !isExact }
+  // Only a plain value replaces stored fields, or passes on those that its author does not know.
+  const given =
+    write === 'put'
+      ? withFieldsOf(fields, current, schemas)
+      : mapChange(fields, (value, place) => {
+          if (isOperator(value)) return value
+          const found = valueAt(current, place)
+          const isPassedOn = isExact && place.length === 1 && own([])?.has(place[0]) && !author([])?.has(place[0])
+          return isPassedOn ? found : withFieldsOf(value, found, schemas, place)
+        })
+  const withAuthors = (output: Fields, input: Fields): Fields =>
+    isKnown ? withFieldsOf(output, input, { wider: author, narrower: own, isParsed: true }) : output
+  const made = (yield* awaited(editOf(given, { withAuthors, doubtOf }).decide(current)))!
+  if (write === 'put') return withAuthors(made, fields)
+  if (isKnown) return made
   // The author's names are not known, so a field that this schema ignores may have been meant.
-  const declared = namesIn(declaredNames(definition, { ...current, ...fields }))
-  const ignored = missingIn(made, fields, true).filter(path => {
+  const declared = namesIn(declaredNames(definition, tagged))
+  const ignored = missingIn(made, withoutOperators(fields), true).filter(path => {
     const steps = path.filter(step => typeof step === 'string')
     return declared(steps.slice(0, -1))?.has(steps.at(-1)) === false
   })

@@ -1,70 +1,58 @@
 /**
- * What the author's schema makes of the fields of an update (D10). The machine that runs the draft
+ * What the author's schema makes of the values in an update (D10). The machine that runs the draft
  * would parse a time in its own zone, and draw other ids for the elements of a list.
  *
- * The run validates the whole document, so it parses this output once more. A field whose output
+ * The run validates the whole document, so it parses this output once more. A value whose output
  * would change again keeps its input, as does one with an asynchronous schema.
  */
-import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isArray } from '../../core-ports/options.ts'
+import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
-import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import { isSame } from '../format/values.ts'
+import { withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { mapChange, merged } from '../schema/operators.ts'
+import { drawnIn, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
+import { carriedOut } from '../schema/validation.ts'
 
 /**
  * Returns the fields whose output differs from their input.
- * @param seen The document as the page has it. Only a schema that hides its fields needs it.
+ * @param seen The document as the page has it. It may be outdated, and few schemas need it.
  */
-export function outputOf(
-  { schema, key }: Definition,
-  id: unknown,
-  change: Fields,
-  seen: () => Fields | undefined,
-): Fields {
-  const outputs = Object.entries(change).flatMap(([name, given]) => {
-    if (given === undefined || name === key) return []
-    const own = schemaOfField(schema, name)
-    const parse = (value: unknown): unknown =>
-      own === undefined
-        ? fieldOf(parsed(schema, withoutUndefined({ ...seen(), ...change, [key]: id, [name]: value })), name)
-        : parsed(own, value)
-    const made = parse(given)
-    const output = withStripped(made, given)
-    return isSame(output, given) || !isSame(parse(output), made) ? [] : [[name, output]]
+export function outputOf(definition: Definition, id: unknown, change: Fields, seen: () => Fields | undefined): Fields {
+  const known = merged({}, change)
+  const whole = () => ({ ...merged(seen(), change), [definition.key]: id })
+  const differing = new Set<string>()
+  const output = mapChange(change, (value, place) => {
+    if (value === undefined || place[0] === definition.key) return value
+    if (isOperator(value) && value.kind !== 'arrayUnion') return value
+    const part = isOperator(value) ? 'elements' : 'value'
+    const inputs = isOperator(value) ? (value.operand as unknown[]) : [value]
+    const parsers = parsersAt(definition, place, part, known, whole)
+    const outputs = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()))
+    if (isSame(outputs, inputs)) return value
+    differing.add(place[0]!)
+    return isOperator(value) ? operatorOf(value.kind, outputs) : outputs[0]
   })
-  return Object.fromEntries(outputs)
+  return Object.fromEntries([...differing].map(name => [name, output[name]]))
 }
 
-interface ObjectSchema extends StandardSchemaV1 {
-  /** Of zod, as is `in`, the first half of a pipe. */
-  readonly shape?: Fields
-  readonly in?: ObjectSchema
-  /** Of Valibot. */
-  readonly entries?: Fields
+/** @param likely The parsers for the variant that the page has seen. */
+function fixed(inputs: readonly unknown[], parsers: readonly Parser[], likely: () => Parser[]): readonly unknown[] {
+  const accepting = (all: readonly Parser[]) =>
+    all.map(parse => ({ parse, made: atOnce(parse, inputs) })).filter(({ made }) => made[0] !== undefined)
+  const [first, ...others] = accepting(parsers)
+  if (first === undefined) return inputs
+  const isAgreed = others.every(({ made }) => isSame(made, first.made))
+  const { parse, made } = isAgreed ? first : (accepting(likely())[0] ?? first)
+  if (isSame(made, inputs)) return inputs
+  // Where variants differ, only the run knows which applies. Ids and times cannot wait for it.
+  const outputs = isAgreed
+    ? (withStripped(made, inputs) as unknown[])
+    : withAll(inputs, drawnIn(inputs, made, atOnce(parse, inputs)))
+  return isSame(atOnce(parse, outputs), made) ? outputs : inputs
 }
 
-function schemaOfField(schema: ObjectSchema, name: string): StandardSchemaV1 | undefined {
-  const { vendor } = schema['~standard']
-  const fields = vendor === 'zod' ? (schema.shape ?? schema.in?.shape) : vendor === 'valibot' && schema.entries
-  return fieldOf(fields, name) as StandardSchemaV1 | undefined
-}
-
-/** Undefined if the schema has no output at once. The run reports what is wrong. */
-function parsed(schema: StandardSchemaV1, input: unknown): unknown {
-  try {
-    const result = schema['~standard'].validate(copyOf(input))
-    if (result instanceof Promise) return void result.catch(() => {})
-    return result.issues === undefined ? result.value : undefined
-  } catch {
-    return undefined
-  }
-}
-
-/** A field that this schema strips may be one of a newer schema, so the run decides (D17). */
-function withStripped(made: unknown, given: unknown): unknown {
-  if (isArray(made) && isArray(given) && made.length === given.length)
-    return made.map((element, i) => withStripped(element, given[i]))
-  if (!isRecord(made) || !isRecord(given)) return made === undefined ? given : made
-  const names = Object.keys({ ...given, ...made })
-  return Object.fromEntries(names.map(name => [name, withStripped(fieldOf(made, name), fieldOf(given, name))]))
+function atOnce(parse: Parser, values: readonly unknown[]): readonly unknown[] {
+  const outputs = carriedOut(parse(values))
+  return outputs instanceof Promise ? [] : outputs
 }

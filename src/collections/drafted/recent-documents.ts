@@ -17,6 +17,9 @@ interface Entry {
   readonly bytes: number
   /** It stays even if it is no base, because it completes a change for the schema. */
   readonly last: Uint8Array
+  /** The last one that was read with a version, and the last one without since then. */
+  readonly commit: Uint8Array | undefined
+  readonly screen: Uint8Array | undefined
   base: Uint8Array | undefined
   /** The last one that does not owe its existence to an uncommitted draft. */
   existing: Uint8Array | undefined
@@ -47,11 +50,14 @@ export class RecentDocuments {
     if (this.mayBeDrafted === undefined) return
     const [name, last] = [documentName(collection, id), encode()]
     const isDrafted = source === 'draft' || (source === 'screen' && this.mayBeDrafted(name))
+    const former = source === 'commit' ? undefined : this.entryOf(name)
+    const [commit, screen] = [source === 'commit' ? last : former?.commit, source === 'screen' ? last : former?.screen]
     // A user who sees the created document no longer means an earlier one.
-    const covered = source === 'draft' ? this.entryOf(name)?.existing : undefined
-    const bytes = entryBytes + last.length + (covered?.length ?? 0)
+    const covered = source === 'draft' ? former?.existing : undefined
+    let bytes = entryBytes
+    for (const one of former ? new Set([last, covered, commit, screen]) : [last]) bytes += one?.length ?? 0
     this.bytes += bytes - (this.newer.get(name)?.bytes ?? 0)
-    this.newer.set(name, { bytes, last, base: last, existing: isDrafted ? covered : last })
+    this.newer.set(name, { bytes, last, commit, screen, base: last, existing: isDrafted ? covered : last })
     if (this.bytes < bytesMax) return
     this.older = this.newer
     this.newer = new Map()
@@ -88,8 +94,8 @@ export class RecentDocuments {
     return this.entryOf(documentName(collection, id))?.base
   }
 
-  sample(name: string): Uint8Array | undefined {
-    return this.entryOf(name)?.last
+  sample(name: string, source: 'last' | 'screen' | 'commit' = 'last'): Uint8Array | undefined {
+    return this.entryOf(name)?.[source]
   }
 
   private entryOf(name: string): Entry | undefined {

@@ -71,7 +71,7 @@ export function targetOf(
       if (write === 'insert') return base ?? fields
       if (write === 'delete' || (write === 'update' && base === undefined)) return undefined
       try {
-        return withoutUndefined({ ...base, ...applied(definition, base, fields), ...made })
+        return withoutUndefined({ ...applied(definition, base, fields), ...made })
       } catch {
         // An operator has met another type, so the draft is refused.
         return base

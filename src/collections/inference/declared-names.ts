@@ -13,7 +13,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { resultAtOnce } from '../schema/validation.ts'
 import { type Place, refusedNames, watchedRun } from '../schema/watched-fields.ts'
-import { partnersOf } from './list-pairs.ts'
+import { agree, originsOf, partnersOf } from './list-pairs.ts'
 import { madeUpName } from './unknown-fields.ts'
 
 /** Lists of names, by the JSON text of their place. A guest may send anything in its place. */
@@ -63,7 +63,7 @@ const objectsAt = (value: unknown, place: Place): Fields[] => {
 }
 
 /** By place. A later draft may remove a field that only an earlier draft has had. */
-const keptBefore = new WeakMap<Definition, Map<string, readonly string[]>>()
+const keptBefore = new WeakMap<Definition['schema'], Map<string, readonly string[]>>()
 
 /** The names that the schema was seen to keep at a place. Undefined if it keeps any, as a map. */
 function keptNames(definition: Definition, documents: readonly Fields[], place: Place): readonly string[] | undefined {
@@ -77,11 +77,11 @@ function keptNames(definition: Definition, documents: readonly Fields[], place: 
     return result?.issues === undefined && objectsAt(result?.value, place).some(object => !(madeUpName in object))
   })
   if (!isFixed) return undefined
-  const known = keptBefore.get(definition) ?? new Map<string, readonly string[]>()
+  const known = keptBefore.get(definition.schema) ?? new Map<string, readonly string[]>()
   const text = JSON.stringify(place)
   const names = [...new Set([...objects.flatMap(Object.keys), ...(known.get(text) ?? [])])]
   if (known.size >= rememberedMax) known.clear()
-  keptBefore.set(definition, known.set(text, names.slice(0, rememberedMax)))
+  keptBefore.set(definition.schema, known.set(text, names.slice(0, rememberedMax)))
   return names
 }
 
@@ -90,13 +90,20 @@ interface Schemas {
   readonly narrower: NamesAt
   /** Leaves the fields alone that the value has. */
   readonly onlyAbsent?: boolean
+  /** The value is the schema's output for the source, so their elements need no guess. */
+  readonly isParsed?: boolean
 }
 
 /** Returns `value` with the fields of `source` that `wider` declares, and `narrower` does not. */
 export function withFieldsOf<T>(value: T, source: unknown, schemas: Schemas, place: Place = []): T {
   const { wider, narrower, onlyAbsent } = schemas
-  if (isArray(value) && isArray(source) && wider(place) !== undefined)
-    return partnersOf(value, source).map((j, i) => withFieldsOf(value[i], source[j], schemas, place)) as T
+  if (isArray(value) && isArray(source) && wider(place) !== undefined) {
+    const from = (pairs: readonly number[]) => pairs.map((j, i) => withFieldsOf(value[i], source[j], schemas, place))
+    if (!schemas.isParsed) return from(partnersOf(value, source)) as T
+    const inOrder = from([...value.keys()])
+    // Few schemas sort or filter a list.
+    return (agree(inOrder, source) ? inOrder : from(originsOf(value, source) ?? partnersOf(value, source))) as T
+  }
   if (!isRecord(value) || !isRecord(source)) return value
   const [more, fewer] = [wider(place), narrower(place)]
   let result: Fields = value

@@ -75,10 +75,12 @@ function firstMatches(
 }
 
 /** Whether two values are equal, apart from fields that only one of them has. */
-function agree(a: unknown, b: unknown): boolean {
+export function agree(a: unknown, b: unknown): boolean {
   if (isArray(a) && isArray(b)) return a.length === b.length && a.every((item, i) => agree(item, b[i]))
   if (!isRecord(a) || !isRecord(b)) return isSame(a, b)
-  return Object.keys(a).every(name => !Object.hasOwn(b, name) || agree(a[name], b[name]))
+  return Object.keys(a).every(
+    name => a[name] === undefined || fieldOf(b, name) === undefined || agree(a[name], b[name]),
+  )
 }
 
 /** 0: nothing says that they are the same element. */

@@ -11,9 +11,10 @@ import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { applied, resolved } from '../schema/operators.ts'
+import { applied, mapChange } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
+import { changedDocument } from './changed-document.ts'
 import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
 import { assertConverted } from './former-fields.ts'
 import { partnersOf } from './list-pairs.ts'
@@ -114,9 +115,24 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
     }
   }
   if (base !== undefined) await assertKept(withoutUndefined(ofNames(base)))
-  await assertKept(applied(definition, current, ofNames(fields)))
-  const values = await carriedOut(resolved(definition, current, ofNames(fields)))
-  return { ...old, fields: { ...fields, ...values }, base: base && withoutUndefined({ ...base, ...ofNames(current) }) }
+  await assertKept(ofNames(applied(definition, current, ofNames(fields))))
+  const schemas = {
+    wider: namesIn(declaredNames(definition, applied(definition, current, fields))),
+    narrower: old.author,
+    onlyAbsent: true,
+  }
+  const whole = mapChange(fields, (value, place) => withFieldsOf(value, valueAt(current, place), schemas, place))
+  const doubtOf = () => `is of version ${old.from}`
+  const run = async (change: Fields) => carriedOut(changedDocument(definition, current, change, { doubtOf }))
+  // The operators may need the other fields of the change, such as a new tag.
+  const result = await run(whole).catch(() => run(ofNames(whole)))
+  return {
+    ...old,
+    fields: { ...fields, ...ofNames(result) },
+    // These values have the newer fields already.
+    author: place => (names.includes(place[0]!) ? undefined : old.author(place)),
+    base: base && withoutUndefined({ ...base, ...ofNames(current) }),
+  }
 }
 
 /** A put replaces what others have written, and an update without a base cannot know of it. */
@@ -227,7 +243,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
       document = withPlace(
         document,
         place,
-        withFieldsOf(change[name], valueAt(current, place), { wider: own, narrower: author }, place),
+        withFieldsOf(change[name], valueAt(current, place), { wider: own, narrower: author, onlyAbsent: true }, place),
       )
     }
   }

@@ -160,7 +160,11 @@ export function mapLeaves(value: unknown, map: (leaf: unknown) => unknown): unkn
 
 /** Another value of the same type. Splitting, rounding or a change of case would alter it. */
 export function varied(value: unknown): unknown {
-  if (typeof value === 'object' && isSame(value, isArray(value) ? [] : {})) return isArray(value) ? ['~'] : { '~': '~' }
+  const hasLeaves = !isSame(
+    value,
+    mapLeaves(value, () => drawn),
+  )
+  if (!hasLeaves) return isArray(value) ? [...value, '~'] : { ...(value as Fields), '~': '~' }
   return mapLeaves(value, leaf => {
     if (typeof leaf === 'number') return leaf + 1.25
     if (typeof leaf === 'bigint') return leaf + 1n

@@ -24,13 +24,13 @@ import { invalidDocument, listed, probed, type Steps, validated } from '../schem
 import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 
 export interface Revision extends Omit<Sides<Fields>, 'again'> {
-  /** Whether the caller has passed this field. Otherwise it was taken over from `stored`. */
-  isPassed(name: string): boolean
+  /** Whether the caller has passed this value. Otherwise it was taken over from `stored`. */
+  isPassed(path: Path): boolean
 }
 
 /** @throws VALIDATION */
 export const revised = (definition: Definition, { isPassed, ...sides }: Revision): Steps<Fields> =>
-  replacing(definition, sides, ([name]) => (isPassed(String(name)) ? 'caller' : 'store'))
+  replacing(definition, sides, path => (isPassed(path) ? 'caller' : 'store'))
 
 /**
  * What a migration stores. It keeps no unknown fields: a new version is how an app drops them.

@@ -30,7 +30,7 @@ export function* validatedWithDefaults(
   given: unknown,
   { defaults, space }: DefaultsIn,
 ): Steps<Fields> {
-  const { name: collection, key } = definition
+  const { name: collection, key, version } = definition
   let digests: Write | undefined
   const write = (): Write => (digests ??= { space, collection, id: digestOf(fieldOf(given, key)), ...digestsOf(given) })
   // Before any wait, so that the order of the calls decides.
@@ -41,12 +41,23 @@ export function* validatedWithDefaults(
   let id: unknown
   let shown: readonly number[] | undefined
   defaults.note(() =>
-    fields.length === 0 ? earlier : { ...write(), fields, elements: elementsOf(given, fields), key: id, ids, shown },
+    fields.length === 0
+      ? earlier
+      : {
+          ...write(),
+          fields,
+          elements: elementsOf(given, fields),
+          key: id,
+          ids,
+          shown,
+          ...(version > 1 && { version }),
+        },
   )
   let made = yield* validated(definition, given)
   // Inputs without a digest, such as instances of classes, may differ.
   if (earlier !== undefined && earlier.fields.length > 0 && earlier.input !== 0 && earlier.input === write().input) {
-    made = withAll(made, earlier.fields)
+    const isOlder = (earlier.version ?? 1) < version
+    made = withAll(made, isOlder ? yield* stillValid(definition, given, earlier.fields) : earlier.fields)
     if (draft !== undefined) draft.hasDefaults = true
     // The earlier record stands, unless it is of 0.4, or the schema has gained a default.
     if (earlier.elements !== undefined && filledIn(made, given).length === earlier.fields.length) return made
@@ -67,6 +78,10 @@ export function* validatedWithDefaults(
   if (draft !== undefined) draft.hasDefaults = fields.length > 0
   return made
 }
+
+/** New parts of a document, such as the elements of a list, can have random defaults, too. */
+export const validatedChange = (definition: Definition, given: Fields, defaults?: DefaultsIn): Steps<Fields> =>
+  defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, copyOf(given), defaults)
 
 interface Drawing {
   readonly given: unknown
@@ -111,6 +126,20 @@ function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): 
   return [document, [...ids, ...former.flatMap(one => (values.has(`${one.value}`) ? [] : { ...one, path: [] }))]]
 }
 
+/** A new version of the schema may have dropped a field, or changed its type. */
+function* stillValid(definition: Definition, given: unknown, fields: Filled): Steps<Filled> {
+  const { made } = yield* probed(definition, withAll(given, fields))
+  if (made !== undefined)
+    return fields.flatMap(([path, value]): Filled => {
+      const now = valueAt(made, path)
+      // A text or number may be transformed already (K8).
+      return now === undefined ? [] : [[path, typeof now === typeof value && typeof now !== 'object' ? value : now]]
+    })
+  if (fields.length === 1) return []
+  const [first, second] = [fields.slice(0, fields.length >> 1), fields.slice(fields.length >> 1)]
+  return [...(yield* stillValid(definition, given, first)), ...(yield* stillValid(definition, given, second))]
+}
+
 /** For another input than the first time. What follows from the input is computed anew. */
 function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Steps<Fields> {
   if (fields.length === 0) return made
@@ -126,7 +155,7 @@ function* withRandomDefaults(definition: Definition, given: unknown, made: Field
   return isTransformed ? withAll(made, random) : fed
 }
 
-const withAll = <T>(whole: T, fields: Filled): T =>
+export const withAll = <T>(whole: T, fields: Filled): T =>
   fields.reduce((result, [path, value]) => withValueAt(result, path, copyOf(value)), whole)
 
 /** The values of a schema's output that its input lacks. */

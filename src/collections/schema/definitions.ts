@@ -42,6 +42,8 @@ export interface Definition {
   readonly readTotals?: readonly DeclaredTotal[]
   /** It is made from the catalog. That its `migrate` fails says nothing about a document. */
   readonly lacksCode?: boolean
+  /** Tells the developer of a likely mistake. It drops a message that it has given before. */
+  readonly warn?: ((message: string) => void) | undefined
   /** Ends the error for an index, a reference or a total that this definition lacks. */
   readonly advice?: string
 }

@@ -34,7 +34,7 @@ const instant = /(^|\D)[12]\d{12}(\D|$)|T\d\d:\d\d:\d\d\.\d/
 const mayBeId = (value: unknown): boolean =>
   (typeof value === 'string' || typeof value === 'number') && `${value}`.length >= 8 && !areTimesInOrder(value)
 
-function leavesOf([path, value]: Filled[0]): DrawnId[] {
+export function leavesOf([path, value]: Filled[0]): DrawnId[] {
   if (!isArray(value) && !isRecord(value)) return [{ path, value }]
   return Object.entries(value).flatMap(([name, one]) =>
     leavesOf([[...path, isArray(value) ? Number(name) : name], one]),

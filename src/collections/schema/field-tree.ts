@@ -4,9 +4,8 @@
  * itself, so callers name a node by its path.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import type { Path } from '../format/values.ts'
-import { jsonNames, jsonSchemaOf, zodNames } from './described-fields.ts'
-import { describedTypes, fieldsInsteadOf, hasUnknownOutput, type ValueType } from './field-types.ts'
+import { fieldOf, isSame, type Path } from '../format/values.ts'
+import { isReadable, type Shape, type Side, shapesOf, type ValueType } from './field-types.ts'
 import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
@@ -21,39 +20,136 @@ export function fieldsOf({ schema }: { readonly schema: StandardSchemaV1 }): Fie
 
 export const placeOf = (path: Path): Place => path.filter(step => typeof step === 'string')
 
+/** A field that tells the variants of a union apart, with its values in one of them. */
+type Tag = readonly [name: string, values: readonly unknown[]]
+
+/** A value without the tag may be of any variant. */
+export const fitsTag = (value: unknown, values: readonly unknown[]): boolean =>
+  value === undefined || value === null || values.includes(value)
+
+const isUnknown = ({ type }: Shape): boolean => type === 'any' || type === 'transform'
+const isObject = ({ type }: Shape): boolean => type === 'object'
+const declares = ({ fields }: Shape, name: string): boolean => fieldOf(fields, name) !== undefined
+const namesOf = (shapes: readonly Shape[]): string[] =>
+  shapes.filter(isObject).flatMap(({ fields }) => Object.keys(fields ?? {}))
+
+/** Undefined unless the shapes have objects, and all of those have fixed names. */
+const fixedNames = (shapes: readonly Shape[]): string[] | undefined =>
+  shapes.some(isObject) && !shapes.some(({ others }) => others === 'takes') ? namesOf(shapes) : undefined
+
+/** The schemas that these shapes have for a field or position. */
+const partsOf = (shapes: readonly Shape[], step: Path[0]): unknown[] =>
+  shapes
+    .map(one => isObject(one) === (typeof step === 'string') && (fieldOf(one.fields, step) ?? one.rest))
+    .filter(Boolean)
+
 class FieldTree {
   /** ArkType does by default. Other validators pass only what the app asks for. */
   readonly passesUndeclared: boolean
+  /** The variants of the input. */
+  readonly root: readonly Shape[]
   private readonly schema: StandardSchemaV1
-  private readonly types = new Map<string, ReturnType<typeof describedTypes>>()
-  private root: ReturnType<typeof zodNames> | undefined
-  private json: unknown
+  private readonly vendor: string
+  private readonly types = new Map<string, readonly Shape['type'][]>()
+  private readonly tags = new WeakMap<readonly Shape[], ReadonlyMap<Shape, readonly Tag[]>>()
+  private watched: readonly Place[] | undefined
   private all: readonly Place[] | undefined
 
   constructor(schema: StandardSchemaV1) {
     this.schema = schema
-    this.passesUndeclared = schema['~standard'].vendor === 'arktype'
+    this.vendor = schema['~standard'].vendor
+    this.passesUndeclared = this.vendor === 'arktype'
+    this.root = this.shapes('input', [schema])
+  }
+
+  private shapes(side: Side, schemas: readonly unknown[]): readonly Shape[] {
+    if (schemas.length === 1) return shapesOf(this.vendor, side, schemas[0])
+    return [...new Set(schemas.flatMap(one => shapesOf(this.vendor, side, one)))]
+  }
+
+  /** The variants of a field or position of these shapes. */
+  inside(shapes: readonly Shape[], step: Path[0], side: Side = 'input'): readonly Shape[] {
+    return this.shapes(side, partsOf(shapes, step))
+  }
+
+  /** The variants at the root, and after each step. The elements of a list share its place. */
+  private along(side: Side, place: Place): (readonly Shape[])[] {
+    const withElements = (shapes: readonly Shape[], depth = 0): readonly Shape[] => {
+      if (depth > depthMax || !shapes.some(({ type }) => type === 'list')) return shapes
+      const elements = shapes.flatMap(one =>
+        one.type === 'list' ? [one.rest, ...Object.values(one.fields ?? {})] : [],
+      )
+      return [...shapes, ...withElements(this.shapes(side, elements), depth + 1)]
+    }
+    const levels = [this.shapes(side, [this.schema])]
+    for (const step of place) levels.push(withElements(this.inside(levels.at(-1)!, step, side)))
+    return levels
+  }
+
+  /** The objects among these variants, each with its tags. */
+  tagsOf(shapes: readonly Shape[]): ReadonlyMap<Shape, readonly Tag[]> {
+    if (this.tags.has(shapes)) return this.tags.get(shapes)!
+    const objects = shapes.filter(isObject)
+    const valuesOf = (one: Shape, name: string) => this.inside([one], name).map(({ literal }) => literal)
+    const tagsOf = (one: Shape) =>
+      namesOf([one]).flatMap((name): Tag[] => {
+        const values = valuesOf(one, name)
+        const differs = (other: Shape) => declares(other, name) && !isSame(valuesOf(other, name), values)
+        return !values.includes(undefined) && objects.some(differs) ? [[name, values]] : []
+      })
+    return this.tags.set(shapes, new Map(objects.map(one => [one, tagsOf(one)]))).get(shapes)!
+  }
+
+  /** The variants that the tags of a value allow. */
+  fitting(shapes: readonly Shape[], value: unknown): readonly Shape[] {
+    if (shapes.length < 2) return shapes
+    const tags = this.tagsOf(shapes)
+    return shapes.filter(one => tags.get(one)?.every(([name, values]) => fitsTag(fieldOf(value, name), values)) ?? true)
+  }
+
+  /**
+   * The schemas of one part of a document, in each variant that the document's tags allow. Empty if
+   * they are not known, or if a function of the app gets the part first.
+   */
+  schemasAt(path: Path, document: unknown): readonly StandardSchemaV1[] {
+    let [schemas, value]: [unknown[], unknown] = [[this.schema], document]
+    for (const step of path) {
+      const shapes = this.shapes('input', schemas)
+      if (shapes.some(isUnknown)) return []
+      schemas = partsOf(this.fitting(shapes, value), step)
+      value = fieldOf(value, step)
+    }
+    return schemas as StandardSchemaV1[]
+  }
+
+  /** Whether this field is stripped by some or all of the variants that the input may have. */
+  strips(path: Path, name: string, input: unknown, by: 'some' | 'every'): boolean {
+    const shapes = this.shapes('input', this.schemasAt(path, input))
+    const objects = this.fitting(shapes, path.reduce(fieldOf, input)).filter(one => isObject(one) || isUnknown(one))
+    return objects.length > 0 && objects[by](one => one.others === 'strips' && !declares(one, name))
   }
 
   /** Whether this field is not declared, although the schema's results may have it. */
   onlyPasses(path: Path, name: string): boolean {
     if (!this.passesUndeclared) return false
-    this.json ??= jsonSchemaOf(this.schema)
-    return jsonNames(this.json, path)?.includes(name) === false
+    return fixedNames(path.reduce((shapes, step) => this.inside(shapes, step), this.root))?.includes(name) === false
   }
 
-  /** The names, if a function of the app gets the input first, so that no run shows them. */
+  /** The names, if a function of the app gets zod's input first, so that no run shows them. */
   hiddenNames(place: Place): readonly string[] | undefined {
-    // Each draft asks for the root. Other places may have the keys of a record, so they have no
-    // bound.
-    this.root ??= zodNames([this.schema], [])
-    const { names, isHidden } = place.length === 0 ? this.root : zodNames([this.schema], place)
-    return isHidden ? names : undefined
+    const levels = this.vendor === 'zod' ? this.along('input', place) : []
+    return levels.some(shapes => shapes.some(one => one.type === 'transform')) ? fixedNames(levels.at(-1)!) : undefined
+  }
+
+  /** Whether each variant has a transform for this field. A run may show other transforms. */
+  hasTransform(place: Place): boolean {
+    const shapes = this.along('output', place).at(-1)!
+    return shapes.length > 0 && shapes.every(({ type }) => type === 'transform')
   }
 
   /** What a top-level field can be in the output. Empty if that is not known. */
   typesOf(field: string): readonly ValueType[] {
-    return this.described(field).filter(type => type !== 'list')
+    return this.described(field).filter(type => type !== 'list') as ValueType[]
   }
 
   /** Whether a top-level field is known to be neither a list nor an object. */
@@ -62,44 +158,67 @@ class FieldTree {
     return types.length > 0 && !types.includes('list') && !types.includes('object')
   }
 
-  private described(field: string): ReturnType<typeof describedTypes> {
-    if (!this.types.has(field)) this.types.set(field, describedTypes(this.schema, field))
+  private described(field: string): readonly Shape['type'][] {
+    if (!this.types.has(field)) {
+      const levels = this.along('output', [field])
+      this.types.set(field, levels.flat().some(isUnknown) ? [] : [...new Set(levels[1]!.map(({ type }) => type))])
+    }
     return this.types.get(field)!
   }
 
   /** If the output cannot have this field or dotted path: those that it has in its place. */
   insteadOf(field: string): readonly string[] | undefined {
-    return fieldsInsteadOf(this.schema, field)
+    const steps = field.split('.')
+    const levels = this.along('output', steps)
+    // A field may have a dot in its own name.
+    if (levels[0]!.some(one => declares(one, field))) return undefined
+    let head = ''
+    for (const [i, step] of steps.entries()) {
+      const shapes = levels[i]!
+      if (shapes.some(one => isUnknown(one) || (one.others === 'takes' && !declares(one, step)))) return undefined
+      if (!shapes.some(isObject)) return [head.slice(0, -1)]
+      if (!shapes.some(one => declares(one, step))) return [...new Set(namesOf(shapes))].map(name => head + name)
+      head += `${step}.`
+    }
+    return undefined
   }
 
   /** The top-level fields of the input, if those of the output are not known. Otherwise none. */
   beforeTransform(): readonly string[] {
-    return hasUnknownOutput(this.schema) ? this.places().flatMap(place => (place.length === 1 ? place : [])) : []
+    if (!isReadable(this.vendor) || !this.shapes('output', [this.schema]).some(isUnknown)) return []
+    return this.places().flatMap(place => (place.length === 1 ? place : []))
   }
 
   /** Outer fields first. A host compares these with its page's, so all releases find the same. */
   places(): readonly Place[] {
-    if (this.all !== undefined) return this.all
-    const paths: Path[] = [[]]
-    for (const path of paths) {
-      if (placeOf(path).length === depthMax || paths.length > fieldsMax) break
-      const fields = this.children(path)
-      paths.push(...(fields.length > 0 ? fields : this.children([...path, 0])))
-    }
-    this.all = paths.slice(1).map(placeOf)
+    this.watched ??= placesBy(path => this.names(path))
+    return this.watched
+  }
+
+  /** Like `places`, with the fields of all variants. Release 0.5 finds those only for zod. */
+  allPlaces(): readonly Place[] {
+    this.all ??= placesBy(path => [...this.names(path), ...namesOf(this.along('input', placeOf(path)).at(-1)!)])
     return this.all
   }
 
-  /** Validators also look at `constructor` and the like, to describe a value of a wrong type. */
-  private children(path: Path): Path[] {
-    return [...new Set(this.names(path))].flatMap(name => (name in {} || name === 'toJSON' ? [] : [[...path, name]]))
-  }
-
-  private names(path: Path): Iterable<string> | undefined {
+  private names(path: Path): Iterable<string> {
     const [schema, place] = [this.schema, placeOf(path)]
-    if (schema['~standard'].vendor === 'zod') return zodNames([schema], place).names
+    if (this.vendor === 'zod') return fixedNames(this.along('input', place).at(-1)!) ?? []
     const input = path.reduceRight<object>((inner, step) => (step === 0 ? [inner] : { [step]: inner }), {})
     const { read, isListed } = watchedRun(schema, input).get(JSON.stringify(place))!
     return (isListed && place.length === 0 && refusedNames(schema, input)) || read
   }
+}
+
+function placesBy(namesAt: (path: Path) => Iterable<string>): Place[] {
+  // Validators also look at `constructor` and the like, to describe a value of a wrong type.
+  const children = (path: Path): Path[] =>
+    [...new Set(namesAt(path))].flatMap(name => (name in {} || name === 'toJSON' ? [] : [[...path, name]]))
+  const paths: Path[] = [[]]
+  for (const path of paths) {
+    if (placeOf(path).length === depthMax || paths.length > fieldsMax) break
+    const fields = children(path)
+    paths.push(...(fields.length > 0 ? fields : children([...path, 0])))
+  }
+  return paths.slice(1).map(placeOf)
 }

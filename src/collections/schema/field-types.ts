@@ -1,11 +1,10 @@
 /**
- * The types that a top-level field can have in the output of a schema. Standard Schema does not
- * tell, and a probe cannot separate a type from a constraint. So this reads the definitions of zod,
- * valibot and ArkType. A part that it does not know, such as a transform, allows any type.
+ * The only file that reads the internals of zod 3 and 4, valibot and ArkType. Standard Schema lists
+ * neither fields nor types, and no run shows all variants of a union. A part of a schema that this
+ * file does not know allows any value.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { timeOf } from '../format/layout.ts'
-import { takesAnyName } from './described-fields.ts'
+import { type Fields, timeOf } from '../format/layout.ts'
 
 /** As an index sorts them: a Date is a number. */
 export type ValueType = 'string' | 'number' | 'bigint' | 'boolean' | 'bytes' | 'object'
@@ -18,150 +17,147 @@ export function typeOf(value: unknown): ValueType | undefined {
   return ArrayBuffer.isView(value) ? 'bytes' : timeOf(value) === undefined ? 'object' : 'number'
 }
 
-type Node = Readonly<Record<string, unknown>>
-/**
- * One member of a union. An object has the schemas of its fields. A list also counts as its
- * elements.
- */
-type Choice = ValueType | 'list' | 'any' | 'transform' | Node
-type ChoicesOf = (schema: unknown) => readonly Choice[]
+/** One variant of a schema's input or output. A missing value has no shape. */
+export interface Shape {
+  /** `transform`: a function of the app gets the input first, or makes the output. */
+  readonly type: ValueType | 'list' | 'any' | 'transform'
+  readonly literal?: unknown
+  /** The schemas of an object's fields, or of a tuple's positions. */
+  readonly fields?: Fields
+  /** The schema of a list's elements, or of a map's values. */
+  readonly rest?: unknown
+  /** What an object does with other names. Undefined if it refuses or merely passes them. */
+  readonly others?: 'takes' | 'strips' | undefined
+}
 
-/** Marks an object that takes other fields, too. */
-const open = Symbol()
-const objectOf = (fields: unknown, isOpen: boolean): Node =>
-  isOpen ? { ...(fields as Node), [open]: true } : (fields as Node)
+export type Side = 'input' | 'output'
+type Reader = (schema: Fields, isInput: boolean, inner: (...schemas: unknown[]) => Shape[]) => Shape[]
 
-const isUnknown = (choice: Choice): boolean => choice === 'any' || choice === 'transform'
-
-const named = new Map<unknown, readonly Choice[]>([
-  ...(['string', 'number', 'bigint', 'boolean'] as const).map(type => [type, [type]] as const),
-  ['date', ['number']],
-  ['uint8array', ['bytes']],
-  ['transform', ['transform']],
-  ['effects', ['transform']],
+const anything: Shape = { type: 'any' }
+const transform: Shape = { type: 'transform' }
+const named = new Map<string, Shape[]>([
+  ...(['string', 'number', 'bigint', 'boolean'] as const).map((type): [string, Shape[]] => [type, [{ type }]]),
+  ['date', [{ type: 'number' }]],
+  ['uint8array', [{ type: 'bytes' }]],
+  ['transform', [transform]],
   ['null', []],
   ['undefined', []],
 ])
-const byName = (name: unknown): readonly Choice[] => named.get(`${name}`.toLowerCase()) ?? ['any']
-const byValues = (values: unknown): readonly Choice[] => Object.values(values as Node).flatMap(one => typeOf(one) ?? [])
+const byName = (name: unknown): Shape[] => named.get(`${name}`.toLowerCase()) ?? [anything]
+const byValues = (values: unknown): Shape[] =>
+  Object.values(values as Fields).flatMap(literal => (typeOf(literal) ? { type: typeOf(literal)!, literal } : []))
+const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown): Shape[] => [
+  { type: 'object', fields: fields as Fields, others, rest },
+]
 
-const ofZod: ChoicesOf = schema => {
-  const { _zod, _def } = schema as { _zod?: { def: Node }; _def: Node }
+/** The input of a pipe has the fields of its first step that declares any. */
+const piped = (first: Shape[], later: Shape[]): Shape[] =>
+  first.some(isContainer) || !later.some(isContainer) ? first : [transform, ...later]
+const isContainer = ({ type }: Shape): boolean => type === 'object' || type === 'list'
+
+function zodDefinition(schema: unknown): Fields {
+  const { _zod, _def } = schema as { _zod?: { def: Fields }; _def: Fields }
   const own = _zod?.def ?? _def
-  const { type, typeName, shape, options, entries, values, value, effect, innerType, element, out } = own
-  const name = typeof typeName === 'string' ? typeName.slice('Zod'.length).toLowerCase() : type
-  if (name === 'object') return [objectOf(typeof shape === 'function' ? shape() : shape, takesAnyName(own))]
-  if (name === 'enum' || name === 'nativeenum' || name === 'literal') return byValues(entries ?? values ?? [value])
-  if (name === 'array') return ['list', ...ofZod(element ?? type)]
-  if (name === 'branded') return ofZod(type)
-  if (name === 'effects' && (effect as Node)['type'] !== 'transform') return ofZod(own['schema'])
-  if (Array.isArray(options)) return options.flatMap(ofZod)
-  const inner = name === 'success' ? undefined : (innerType ?? out)
-  return inner === undefined ? byName(name) : ofZod(inner)
+  return { ...own, name: (own['typeName'] as string | undefined)?.slice('Zod'.length).toLowerCase() ?? own['type'] }
 }
 
-const ofValibot: ChoicesOf = schema => {
-  const { type, pipe, entries, options, literal, wrapped, item } = schema as Node
-  // A pipe has the fields of its first step, and the output of its last one that changes anything.
-  const steps = (pipe as readonly Node[] | undefined)?.filter(mayChangeType)
-  if (steps !== undefined) return ofValibot(steps.at(-1))
-  if (entries !== undefined) return [objectOf(entries, type !== 'object' && type !== 'strict_object')]
+const ofZod: Reader = (schema, isInput, inner) => {
+  const own = zodDefinition(schema)
+  const { name, type, shape, catchall, unknownKeys, options, effect, innerType, out } = own
+  if (name === 'object') {
+    const isOpen = unknownKeys === 'passthrough' || (catchall && zodDefinition(catchall)['name'] !== 'never')
+    const others = isOpen ? 'takes' : unknownKeys === 'strip' || !catchall ? 'strips' : undefined
+    return objectOf(typeof shape === 'function' ? shape() : shape, others)
+  }
+  if (/enum|^literal/.test(`${name}`)) return byValues(own['entries'] ?? own['values'] ?? [own['value']])
+  if (name === 'array') return [{ type: 'list', rest: own['element'] ?? type }]
+  if (name === 'branded') return inner(type)
+  if (name === 'effects') {
+    if ((effect as Fields)['type'] !== (isInput ? 'preprocess' : 'transform')) return inner(own['schema'])
+    return isInput ? [transform, ...inner(own['schema'])] : [transform]
+  }
+  if (Array.isArray(options)) return inner(...options)
+  if (out !== undefined) return isInput ? piped(inner(own['in']), inner(out)) : inner(out)
+  if (isInput && name === 'record') return objectOf({}, 'takes', own['valueType'])
+  if (isInput && name === 'lazy') return inner((own['getter'] as () => unknown)())
+  if (isInput && name === 'intersection') return inner(own['left'], own['right'])
+  return innerType === undefined || name === 'success' ? byName(name) : inner(innerType)
+}
+
+const ofValibot: Reader = (schema, isInput, inner) => {
+  const { type, pipe, entries, options, literal, wrapped, item, value, getter } = schema
+  const steps = (pipe as readonly Fields[] | undefined)?.filter(mayChangeType)
+  if (steps !== undefined) return isInput ? piped(inner(steps[0]), inner(...steps.slice(1))) : inner(steps.at(-1))
+  if (entries !== undefined)
+    return objectOf(entries, type === 'object' ? 'strips' : type === 'strict_object' ? undefined : 'takes')
   if (type === 'enum' || type === 'picklist' || type === 'literal') return byValues(options ?? [literal])
-  if (type === 'union' || type === 'variant') return (options as unknown[]).flatMap(ofValibot)
-  if (item !== undefined) return ['list', ...ofValibot(item)]
-  return wrapped === undefined ? byName(type) : ofValibot(wrapped)
+  if (type === 'union' || type === 'variant' || (isInput && type === 'intersect')) return inner(...(options as []))
+  if (item !== undefined) return [{ type: 'list', rest: item }]
+  if (isInput && type === 'record') return objectOf({}, 'takes', value)
+  // A getter with a parameter chooses its schema by the input.
+  if (isInput && typeof getter === 'function' && getter.length === 0) return inner(getter())
+  return wrapped === undefined ? byName(type) : inner(wrapped)
 }
 
-const mayChangeType = ({ kind, type }: Node): boolean =>
+const mayChangeType = ({ kind, type }: Fields): boolean =>
   kind === 'schema' || (kind === 'transformation' && !/^(brand|readonly|trim|to_\w+_case)/.test(`${type}`))
 
-const ofArkType: ChoicesOf = json => {
-  if (typeof json !== 'object') return byName(json)
-  if (Array.isArray(json)) return json.flatMap(ofArkType)
-  if ('morphs' in json!) return ['transform']
-  const { unit, required = [], optional = [], branches, sequence, proto, domain, index } = json as Node
-  // These two have no JSON, and are written as text.
-  if (unit === 'undefined') return []
-  if (/^-?\d+n$/.test(`${unit}`)) return ['bigint', 'string']
-  if (unit !== undefined) return byValues([unit])
-  const fields = [required, optional].flat() as readonly Node[]
-  if (fields.length > 0)
-    return [objectOf(Object.fromEntries(fields.map(({ key, value }) => [key, value])), index !== undefined)]
-  return sequence === undefined ? ofArkType(branches ?? proto ?? domain) : ['list', ...ofArkType(sequence)]
+interface ArkStructure {
+  readonly props?: readonly Fields[]
+  readonly index?: readonly Fields[]
+  readonly sequence?: Fields
+  readonly undeclared?: string
 }
 
-const vendors = new Map([
-  ['zod', ofZod],
-  ['valibot', ofValibot],
-  ['arktype', ofArkType],
-])
+const ofArkType: Reader = (schema, isInput, inner) => {
+  const node = (schema['internal'] ?? schema) as Fields
+  const { kind } = node
+  const { branches, unit, morphs, in: first, structure = {}, proto, domain } = node['inner'] as Fields
+  if (kind === 'alias') return isInput ? inner(node['resolution']) : [anything]
+  if (kind === 'union') return inner(...(branches as []))
+  if (kind === 'unit') return byValues([unit])
+  if (kind === 'morph') {
+    // `narrow` is a step too, but only checks its value.
+    const steps = [first ?? [], morphs].flat() as Fields[]
+    const last = steps.filter(step => `${Object.keys(step['inner'] ?? {})}` !== 'predicate').at(-1)
+    if (isInput || last === steps[0]) return inner(steps[0])
+    return inner(node['out']).map(one => (one === anything ? transform : one))
+  }
+  if (kind !== 'intersection') return byName(domain ?? node['builtinName'])
+  const { props = [], index, sequence, undeclared } = structure as ArkStructure
+  if (sequence !== undefined)
+    return [{ type: 'list', fields: { ...(sequence['prefix'] as Fields) }, rest: sequence['variadic'] }]
+  if (props.length === 0 && !(isInput && index)) return inner(proto ?? domain)
+  const fields = Object.fromEntries(props.map(({ key, value }) => [key, value]))
+  const rest = index?.length === 1 ? index[0]!['value'] : undefined
+  return objectOf(fields, index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined, rest)
+}
 
-const rootOf = (schema: StandardSchemaV1, choicesOf: ChoicesOf): readonly Choice[] =>
-  choicesOf(choicesOf === ofArkType ? (schema as unknown as { out: Node }).out['json'] : schema)
+const readers: Readonly<Record<string, Reader>> = { zod: ofZod, valibot: ofValibot, arktype: ofArkType }
+const known = { input: new WeakMap<object, Shape[]>(), output: new WeakMap<object, Shape[]>() }
 
-/** False for other validators. */
-export function hasUnknownOutput(schema: StandardSchemaV1): boolean {
-  const choicesOf = vendors.get(schema['~standard'].vendor)
+export const isReadable = (vendor: string): boolean => Object.hasOwn(readers, vendor)
+
+/** The variants of a schema, or of one of its parts. */
+export function shapesOf(vendor: string, side: Side, schema: unknown): readonly Shape[] {
+  let shapes = known[side].get(schema as object)
+  if (shapes !== undefined) return shapes
+  if (schema === undefined || !isReadable(vendor)) return [anything]
   try {
-    return choicesOf !== undefined && rootOf(schema, choicesOf).some(isUnknown)
+    // A lazy schema may contain itself without an object in between.
+    known[side].set(schema as object, [anything])
+    const inner = (...parts: unknown[]) => parts.flatMap(part => shapesOf(vendor, side, part))
+    shapes = readers[vendor]!(schema as Fields, side === 'input', inner)
+    known[side].set(schema as object, shapes)
+    return shapes
   } catch {
-    return false
+    return [anything] // Another release of the validator may keep its definitions in another way.
   }
 }
 
-/** As `FieldTree.insteadOf`. Undefined also where the fields are not known. */
-export function fieldsInsteadOf(schema: StandardSchemaV1, field: string): readonly string[] | undefined {
-  const choicesOf = vendors.get(schema['~standard'].vendor)
-  if (choicesOf === undefined) return undefined
-  try {
-    let choices = rootOf(schema, choicesOf)
-    // A field may have a dot in its own name.
-    if (choices.some(one => typeof one === 'object' && Object.hasOwn(one, field))) return undefined
-    let head = ''
-    for (const step of field.split('.')) {
-      const objects = choices.filter(one => typeof one === 'object')
-      const declaring = objects.filter(one => Object.hasOwn(one, step))
-      if (choices.some(isUnknown) || objects.some(one => open in one && !declaring.includes(one))) return undefined
-      if (objects.length === 0) return [head.slice(0, -1)]
-      if (declaring.length === 0) return [...new Set(objects.flatMap(Object.keys))].map(name => head + name)
-      choices = declaring.flatMap(one => choicesOf(one[step]))
-      head += `${step}.`
-    }
-  } catch {
-    // As in `describedTypes`.
-  }
-  return undefined
-}
-
-/** Empty if they are not known. */
-export function describedTypes(schema: StandardSchemaV1, field: string): readonly (ValueType | 'list')[] {
-  const choicesOf = vendors.get(schema['~standard'].vendor)
-  if (choicesOf === undefined) return []
-  try {
-    const choices = rootOf(schema, choicesOf).flatMap((one): readonly Choice[] =>
-      typeof one === 'string' ? ['any'] : Object.hasOwn(one, field) ? choicesOf(one[field]) : [],
-    )
-    if (choices.some(isUnknown)) return []
-    return [...new Set(choices.map(one => (typeof one === 'string' ? (one as ValueType) : 'object')))]
-  } catch {
-    return [] // Another release of the validator may keep its definitions in another way.
-  }
-}
-
-/** Whether the definition has a transform for this field or its elements. A run may show others. */
-export function hasTransform(schema: StandardSchemaV1, place: readonly string[]): boolean {
-  const { vendor } = schema['~standard']
-  const choicesOf = vendors.get(vendor)
-  if (choicesOf === undefined) return false
-  try {
-    let choices = choicesOf(vendor === 'arktype' ? (schema as { json?: unknown }).json : schema)
-    for (const name of place)
-      choices = choices.flatMap(one =>
-        typeof one === 'object' && Object.hasOwn(one, name) ? choicesOf(one[name]) : [],
-      )
-    // The document may be of another member of a union.
-    return choices.length > 0 && choices.every(one => one === 'transform')
-  } catch {
-    return false
-  }
+/** Whether an issue is about the type of a value. Standard Schema has no kinds of issues. */
+export function isOfType(issue: StandardSchemaV1.Issue): boolean {
+  const { code, type } = issue as { code?: unknown; type?: unknown }
+  if (code !== undefined) return code === 'invalid_type' || code === 'domain'
+  return /^(string|number|bigint|boolean|array|object)$/.test(`${type}`)
 }

@@ -1,9 +1,4 @@
-/**
- * Turns the operators of an update into values. The update then goes on as any other.
- *
- * An operator works on the schema's output, and the schema takes the result as input. So it is
- * refused where those two differ.
- */
+/** The operators of an update, as far as they need no run of the schema. */
 
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -15,24 +10,55 @@ import type { Fields } from '../format/layout.ts'
 import { copyOf, encoded, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
 import { fieldsOf } from './field-tree.ts'
-import { hasTransform } from './field-types.ts'
-import { listed, type Steps, validated } from './validation.ts'
+import { listed } from './validation.ts'
 import type { Place } from './watched-fields.ts'
 
-const hasOperators = (change: Fields): boolean => Object.values(change).some(isOperator)
+export const isPatch = (value: unknown): value is Operator & { readonly kind: 'patch' } =>
+  isOperator(value) && value.kind === 'patch'
 
 export const withoutOperators = (change: Fields): Fields =>
-  Object.fromEntries(Object.entries(change).filter(([, value]) => !isOperator(value)))
+  !Object.values(change).some(isOperator)
+    ? change
+    : Object.fromEntries(Object.entries(change).filter(([, value]) => !isOperator(value)))
 
-export const mapFields = (fields: unknown, map: (value: unknown, name: string) => unknown): Fields =>
-  Object.fromEntries(Object.entries(fields as Fields).map(([name, value]) => [name, map(value, name)]))
+function mapFields(fields: unknown, map: (value: unknown, name: string) => unknown): Fields {
+  // The copy has each name as its own, so `__proto__` is assigned like any other.
+  const mapped = { ...(fields as Fields) }
+  for (const name of Object.keys(mapped)) mapped[name] = map(mapped[name], name)
+  return mapped
+}
 
-function refusal({ name }: Definition, path: Place, message: string): HarmonyError {
+/** Maps the values and operators of a change, also those inside its patches. */
+export const mapChange = (
+  change: unknown,
+  map: (value: unknown, place: Place) => unknown,
+  within: Place = [],
+): Fields =>
+  mapFields(change, (value, name) =>
+    isPatch(value)
+      ? operatorOf('patch', mapChange(value.operand, map, [...within, name]))
+      : map(value, [...within, name]),
+  )
+
+/**
+ * The document with the values and patches of a change. Other operators have no effect here.
+ * @param removed Keeps a removed field as `undefined`.
+ */
+export function merged(stored: unknown, change: Fields, removed?: 'with removed'): Fields {
+  const fields: Record<string, unknown> = { ...(isRecord(stored) && stored), ...change }
+  for (const name of Object.keys(change)) {
+    const [value, found] = [change[name], fieldOf(stored, name)]
+    if (isOperator(value)) fields[name] = isPatch(value) ? merged(found, value.operand as Fields, removed) : found
+  }
+  return removed ? fields : withoutUndefined(fields)
+}
+
+export function refusal({ name }: Definition, path: Place, message: string): HarmonyError {
   const issues = [{ message, path }]
   return new HarmonyError('VALIDATION', `cannot update "${name}": ${listed(issues)}`, { issues })
 }
 
-const transformed = 'the schema transforms this field, so it takes no operator; pass its whole new value'
+export const transformed = 'the schema transforms this field, so it takes no operator; pass its whole new value'
 
 /**
  * A copy of the changed fields that later changes by the caller do not reach.
@@ -52,7 +78,7 @@ export function takenChange(definition: Definition, change: object): Fields {
     if (place.length > valueDepthMax) refuse(`patch() is nested more than ${valueDepthMax} deep`)
     const expected = expectedOperand(value)
     if (expected !== undefined) refuse(`${kind}() takes ${expected}, not ${shown(operand)}`)
-    if (hasTransform(definition.schema, place)) refuse(transformed)
+    if (fieldsOf(definition).hasTransform(place)) refuse(transformed)
     if (kind !== 'patch') return operatorOf(kind, copy(operand))
     return operatorOf(
       kind,
@@ -78,19 +104,23 @@ function expectedOperand({ kind, operand }: Operator): string | undefined {
 }
 
 /**
- * The changed fields with values in the place of operators, without a run of the schema.
+ * The change with values in the place of its operators. Patches stay.
+ * @param onValue Is called for each value, in the order of `mapChange`.
  * @throws VALIDATION if a stored value has another type.
  */
-export function applied(definition: Definition, stored: unknown, change: unknown, within: Place = []): Fields {
-  return mapFields(change, (value, name) => {
-    if (!isOperator(value)) return value
-    const { kind, operand } = value
-    const [found, place] = [fieldOf(stored, name) ?? undefined, [...within, name]]
+export function operated(
+  definition: Definition,
+  stored: unknown,
+  change: unknown,
+  onValue?: (place: Place, passed: unknown, value: unknown) => void,
+  within: Place = [],
+): Fields {
+  const resultOf = ({ kind, operand }: Operator, found: unknown, place: Place): unknown => {
     const wrongType = (type: string) =>
       refusal(definition, place, `this ${kind}() needs ${type}, but the field has ${shown(found)}`)
     if (kind === 'patch') {
       if (found !== undefined && !isRecord(found)) throw wrongType('an object')
-      return withoutUndefined({ ...found, ...applied(definition, found, operand, place) })
+      return operatorOf(kind, operated(definition, found, operand, onValue, place))
     }
     if (kind === 'increment') {
       if (found === undefined) return operand
@@ -105,62 +135,21 @@ export function applied(definition: Definition, stored: unknown, change: unknown
     return kind === 'arrayUnion'
       ? [...list, ...elements.filter(one => known.add(one))]
       : list.filter(one => !known.has(one))
+  }
+  return mapFields(change, (passed, name) => {
+    const place = [...within, name]
+    const value = isOperator(passed) ? resultOf(passed, fieldOf(stored, name) ?? undefined, place) : passed
+    if (!isPatch(passed)) onValue?.(place, passed, value)
+    return value
   })
 }
 
-/**
- * Like `applied`, and checks the result with the schema.
- * @param isDeclared Whether the author of a draft knows a field that this schema may lack (D17).
- * @throws VALIDATION
- */
-export function* resolved(
-  definition: Definition,
-  stored: Fields,
-  change: Fields,
-  isDeclared?: (place: Place) => boolean,
-): Steps<Fields> {
-  if (!hasOperators(change)) return change
-  const values = applied(definition, stored, change)
-  const document = yield* validated(definition, withoutUndefined({ ...stored, ...values }))
-  const settled = (value: unknown, outer: readonly unknown[], place: Place): unknown => {
-    const sides = outer.map(side => fieldOf(side, place.at(-1)!))
-    const [before, given, made] = sides
-    // As in `update` itself, `undefined` leaves a field with a default as it is.
-    if (value === undefined) return made === undefined ? undefined : before
-    if (made === undefined) {
-      if (isDeclared?.(place)) return given
-      throw refusal(definition, place, 'is not in the schema; check the name, and reach a nested field with patch()')
-    }
-    assertUntransformed(definition, place, given, made)
-    if (!isOperator(value)) return given
-    if (value.kind === 'patch') {
-      const fields = mapFields(value.operand, (field, name) => settled(field, sides, [...place, name]))
-      return withoutUndefined({ ...(given as Fields), ...fields })
-    }
-    if (value.kind !== 'arrayUnion' || isSame(given, made)) return given
-    // With its defaults, a new element may equal a stored one.
-    const [known, count] = [new ValueSet([]), isArray(before) ? before.length : 0]
-    return (given as unknown[]).filter((_, i) => known.add(fieldOf(made, i)) || i < count)
-  }
-  return mapFields(change, (value, name) =>
-    isOperator(value) ? settled(value, [stored, values, document], [name]) : value,
-  )
-}
-
-/** Defaults and stripped fields are no transform. @throws VALIDATION */
-export function assertUntransformed(definition: Definition, place: Place, given: unknown, made: unknown): void {
-  const isKept = (input: unknown, output: unknown): boolean => {
-    if (input === undefined || output === undefined) return true
-    if (isArray(input) && isArray(output))
-      return input.length === output.length && input.every((one, i) => isKept(one, output[i]))
-    if (!isRecord(input) || !isRecord(output)) return isSame(input, output)
-    return Object.keys(input).every(name => isKept(input[name], fieldOf(output, name)))
-  }
-  if (!isKept(given, made)) throw refusal(definition, place, transformed)
-}
+/** Estimates the result of an update where its author's schema is not at hand. */
+export const applied = (definition: Definition, stored: unknown, change: Fields): Fields =>
+  merged(stored, operated(definition, stored, change))
 
 /** Compares by content, in linear time: a long list from a guest must not stall its host. */
-class ValueSet {
+export class ValueSet {
   private readonly buckets = new Map<string, unknown[]>()
 
   constructor(values: readonly unknown[]) {

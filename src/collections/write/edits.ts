@@ -4,17 +4,18 @@
  */
 
 import { equalBytes } from '../../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { HarmonyError } from '../../base/errors.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
-import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import { copyOf, fieldOf, isRecord, isSame, type Path, withoutUndefined } from '../format/values.ts'
+import { changedDocument, type Run } from '../inference/changed-document.ts'
 import { type Revision, revised } from '../inference/revision.ts'
 import { assertNoRow } from '../query/include.ts'
-import { type DefaultsIn, validatedWithDefaults } from '../schema/defaults.ts'
+import { type DefaultsIn, validatedChange, validatedWithDefaults } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { assertNoPaths } from '../schema/dotted-names.ts'
-import { resolved, takenChange } from '../schema/operators.ts'
+import { takenChange } from '../schema/operators.ts'
+import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps, validated } from '../schema/validation.ts'
 
 type Compute = (stored: Fields) => unknown
@@ -50,6 +51,7 @@ function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn
     yield* defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, given, defaults),
   )
   defaults?.defaults.check?.(definition.name, given, document)
+  warnOfStripped(definition, given, document)
   return insertedOf(definition, document, defaults)
 }
 
@@ -86,7 +88,7 @@ function* putting(definition: Definition, input: unknown, defaults: DefaultsIn |
 /** Like `putOf`, for what the schema has made of `given`. */
 export function replacedOf(definition: Definition, made: Fields, given = made, defaults?: DefaultsIn): Edit {
   // The id is that of the stored document in any case, whether it is an input or not.
-  const isPassed = (name: string): boolean => name !== definition.key
+  const isPassed = ([name]: Path): boolean => name !== definition.key
   const decide = (stored: Fields | undefined): Soon<Fields> => {
     defaults?.defaults.onInsert?.(definition.name, made[definition.key], stored === undefined)
     return carriedOut(checked(definition, { stored, given, made, isPassed }, defaults))
@@ -103,6 +105,7 @@ function* checked(
   const document =
     stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
   defaults?.defaults.check?.(definition.name, given, document, stored)
+  warnOfStripped(definition, given, document, stored)
   return document
 }
 
@@ -118,7 +121,7 @@ export const storeOf = (definition: Definition, document: Fields): Edit => ({
  * @throws INVALID_KEY, VALIDATION. The edit throws ABSENT, VALIDATION, and what the function
  *   throws.
  */
-export function updateOf(definition: Definition, id: unknown, change: unknown, defaults?: DefaultsIn): Edit {
+export function updateOf(definition: Definition, id: unknown, change: unknown, defaults?: DefaultsIn, run?: Run): Edit {
   const { name, key } = definition
   const encoded = encodeId(id, key)
   if (typeof change !== 'function' && (typeof change !== 'object' || change === null || isArray(change)))
@@ -128,7 +131,7 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
   function* updating(stored: Fields): Steps<Fields> {
     const document = yield* typeof taken === 'function'
       ? computed(definition, stored, taken, defaults)
-      : patched(definition, stored, yield* resolved(definition, stored, taken), defaults)
+      : changedDocument(definition, stored, taken, { ...run, defaults })
     if (equalBytes(encoded, idOf(definition, document))) return document
     const message = 'an update cannot change the id; delete the document, and insert another one'
     throw invalidDocument(name, [{ message, path: [key] }])
@@ -147,37 +150,11 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
   return { id: encoded, kind: 'update', decide }
 }
 
-/** New parts of a document, such as the elements of a list, can have random defaults, too. */
-const validatedChange = (definition: Definition, given: Fields, defaults: DefaultsIn | undefined): Steps<Fields> =>
-  defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, copyOf(given), defaults)
-
 function* computed(definition: Definition, stored: Fields, change: Compute, defaults?: DefaultsIn): Steps<Fields> {
   const given = (yield* awaited(change(copyOf(stored)))) as Fields
   assertNoRow(definition, given)
   const made = yield* validatedChange(definition, given, defaults)
   return yield* checked(definition, { stored, given, made, isPassed: () => false }, defaults)
-}
-
-/** `undefined` removes a field. A field with a default cannot be absent, so it stays as it is. */
-function* patched(definition: Definition, stored: Fields, patch: Fields, defaults?: DefaultsIn): Steps<Fields> {
-  let given = { ...stored, ...patch }
-  let made = yield* validatedChange(definition, withoutUndefined(given), defaults)
-  const reset = Object.keys(patch).filter(
-    name => patch[name] === undefined && fieldOf(made, name) !== undefined && Object.hasOwn(stored, name),
-  )
-  for (const name of reset) {
-    const keeping = { ...given, [name]: stored[name] }
-    try {
-      made = yield* validated(definition, withoutUndefined(keeping))
-      given = keeping
-    } catch (error) {
-      // The stored value no longer fits the schema, so the default replaces it.
-      if (!isHarmonyError(error, 'VALIDATION')) throw error
-    }
-  }
-  assertNoPaths(definition, stored, patch, made)
-  const isPassed = (name: string): boolean => name !== definition.key && fieldOf(patch, name) !== undefined
-  return yield* checked(definition, { stored, given, made, isPassed }, defaults)
 }
 
 /** @throws INVALID_KEY */

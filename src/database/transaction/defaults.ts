@@ -44,6 +44,8 @@ export interface FilledDefaults extends Write {
   readonly fields: readonly (readonly [Path, unknown])[]
   /** The list elements on those paths. */
   readonly elements?: readonly FilledElement[]
+  /** The version of the schema, if it is above 1. Releases up to 0.5 do not store it. */
+  readonly version?: number
   /** The id of the document. */
   readonly key?: unknown
   /** In a draft: the random ids among the values. */

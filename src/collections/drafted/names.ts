@@ -1,0 +1,103 @@
+/**
+ * The names that a draft records of its schema (D17). An update may lack the tag of a union, and
+ * its page may have an outdated document. So it records the names of each variant that it may meet,
+ * and the run chooses among them.
+ */
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { isArray } from '../../core-ports/options.ts'
+import { operandsOf } from '../../database/drafted-operators.ts'
+import type { Fields } from '../format/layout.ts'
+import { isRecord, valueAt, withoutUndefined } from '../format/values.ts'
+import { type DeclaredNames, declaredNames, type NamesAt, namesIn } from '../inference/declared-names.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
+import type { Shape } from '../schema/field-types.ts'
+import { isPatch } from '../schema/operators.ts'
+import type { Place } from '../schema/watched-fields.ts'
+
+/** A value may contain itself. */
+const depthMax = 16
+
+type Tags = readonly (readonly [place: Place, values: readonly unknown[]])[]
+/** The names of an object in the documents that have these tags. */
+export type Variant = readonly [place: Place, names: readonly string[], tags: Tags]
+
+/** Empty unless the document or a patched object is a union whose tag the change lacks. */
+function variantsOf(definition: Definition, change: Fields): Variant[] {
+  const tree = fieldsOf(definition)
+  if (tree.root.length === 1 && !Object.values(change).some(isPatch)) return []
+  const found = new Map<string, Variant>()
+  const visit = (shapes: readonly Shape[], passed: unknown, place: Place, outer: Tags | undefined): void => {
+    const isPartial = place.length === 0 || isPatch(passed)
+    if ((!isPartial && outer === undefined) || place.length > depthMax || shapes.length === 0) return
+    const value = isOperator(passed) ? passed.operand : passed
+    if (isArray(value)) for (const [i, one] of value.entries()) visit(tree.inside(shapes, i), one, place, outer)
+    if (!isRecord(value)) return
+    const objects = tree.fitting(shapes, value).filter(({ type }) => type === 'object')
+    const isOpen = isPartial && objects.length > 1
+    for (const group of isOpen ? objects.map(one => [one]) : objects.length > 0 ? [objects] : []) {
+      const own = isOpen && tree.tagsOf(shapes).get(group[0]!)!
+      const tags = own ? [...(outer ?? []), ...own.map(([name, values]) => [[...place, name], values] as const)] : outer
+      if (tags !== undefined) {
+        const names = group
+          .flatMap(({ fields, others }) => Object.keys({ ...fields, ...(others === 'takes' && value) }))
+          .filter(name => place.length > 0 || name === definition.key || Object.hasOwn(change, name))
+        found.set(JSON.stringify([place, names, `${tags}`]), [place, names, tags])
+      }
+      for (const [name, one] of Object.entries(value))
+        if (typeof one === 'object') visit(tree.inside(group, name), one, [...place, name], tags)
+    }
+  }
+  visit(tree.root, change, [], undefined)
+  return [...found.values()]
+}
+
+function joined(variants: readonly Variant[]): DeclaredNames {
+  const sets = new Map<string, Set<string>>()
+  for (const [place, names] of variants) {
+    const text = JSON.stringify(place)
+    if (!sets.has(text)) sets.set(text, new Set())
+    for (const name of names) sets.get(text)!.add(name)
+  }
+  return Object.fromEntries([...sets].map(([text, names]) => [text, [...names]]))
+}
+
+/** The recorded names that apply to this document. A guest may send anything as `names`. */
+export function namesFor(names: DeclaredNames | undefined, document: Fields): NamesAt {
+  const variants = names?.['variants']
+  if (!isArray(variants)) return namesIn(names)
+  try {
+    const fits = ([, , tags]: Variant) => tags.every(([place, values]) => fitsTag(valueAt(document, place), values))
+    return namesIn({ ...names, ...joined((variants as Variant[]).filter(fits)) })
+  } catch {
+    return namesIn(undefined)
+  }
+}
+
+/** @param stored Returns the document that the draft changes. Few schemas need it. */
+export function namesOfDraft(
+  definition: Definition,
+  write: 'put' | 'update',
+  given: Fields,
+  stored: () => Fields | undefined,
+  hasVariants = true,
+): DeclaredNames {
+  const { key } = definition
+  const fields = operandsOf(given)
+  const documents = (): Fields[] => {
+    const before = stored()
+    return [before ?? [], write === 'put' ? fields : withoutUndefined({ ...before, ...fields })].flat()
+  }
+  // The wrong id keeps the schema from running checks and transforms of the whole document.
+  const input = { ...fields, [key]: Symbol() }
+  let names = declaredNames(definition, input, documents)
+  if (write === 'put') return names
+  // A union looks no further without its tag.
+  if (!namesIn(names)([])?.has(key)) names = declaredNames(definition, { ...stored(), ...input }, documents)
+  // An update leaves the other fields alone in any case.
+  const declared = namesIn(names)([])
+  const variants = hasVariants ? variantsOf(definition, given) : []
+  // Releases 0.4 and 0.5 do not read `variants`, so they get the names of all together.
+  if (variants.length > 0) names = { ...names, ...joined(variants), variants }
+  return { ...names, '[]': Object.keys(input).filter(name => declared?.has(name)) }
+}

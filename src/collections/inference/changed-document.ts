@@ -1,0 +1,206 @@
+/**
+ * What the changed fields of an update make of a stored document. Every path runs this: direct
+ * calls, transactions, writes by query, previews, and drafts on any device or host.
+ *
+ * K21  Each declared field that an update names has the value that it meant, or the update fails.
+ */
+import { isOperator, type Operator } from '../../core-ports/encoding/operator.ts'
+import { isArray } from '../../core-ports/options.ts'
+import type { Fields } from '../format/layout.ts'
+import { fieldOf, isRecord, isSame, type Path, valueAt } from '../format/values.ts'
+import { type DefaultsIn, validatedChange } from '../schema/defaults.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { assertNoPaths } from '../schema/dotted-names.ts'
+import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
+import { drawnIn, parsersAt, withStripped } from '../schema/parts.ts'
+import { warnOfStripped } from '../schema/stripped-fields.ts'
+import { probed, type Steps, validated } from '../schema/validation.ts'
+import type { Place } from '../schema/watched-fields.ts'
+import { agree, originsOf } from './list-pairs.ts'
+import { revised } from './revision.ts'
+
+/** What a run knows beside the document and the change. */
+export interface Run {
+  readonly defaults?: DefaultsIn | undefined
+  /** Adds the fields of the input that only the author of a draft declares (D17). */
+  withAuthors?(output: Fields, input: Fields): Fields
+  /** Says why an operand of `arrayRemove` may differ from the element that the caller meant. */
+  doubtOf?(operand: unknown): string | undefined
+}
+
+/** One place that a change names, at the top or in a patch. */
+interface Named {
+  readonly place: Place
+  /** A value or an operator, as the caller has passed it. */
+  readonly passed: unknown
+  /** What the schema gets there. */
+  value: unknown
+}
+
+const kindOf = ({ passed }: Named) => (isOperator(passed) ? passed.kind : undefined)
+
+interface Update extends Required<Omit<Run, 'defaults'>> {
+  readonly definition: Definition
+  readonly stored: Fields
+  /** The stored document with the plain values of the change, and so with its new tags. */
+  readonly known: Fields
+  readonly named: readonly Named[]
+  readonly change: Fields
+}
+
+/** The change with the present values of its named places, or with others. */
+function plainChange({ change, named }: Update, others?: ReadonlyMap<Named, unknown>): Fields {
+  const values = named.map(one => (others?.has(one) ? others.get(one) : one.value)).values()
+  return mapChange(change, () => values.next().value)
+}
+
+const inputWith = (update: Update, others?: ReadonlyMap<Named, unknown>): Fields =>
+  merged(update.stored, plainChange(update, others))
+
+/**
+ * @param change From `takenChange`.
+ * @throws VALIDATION
+ */
+export function* changedDocument(definition: Definition, stored: Fields, change: Fields, run: Run): Steps<Fields> {
+  const { defaults, withAuthors = output => output, doubtOf = () => undefined } = run
+  const named: Named[] = []
+  let plain = operated(definition, stored, change, (place, passed, value) => named.push({ place, passed, value }))
+  let made: Fields | undefined
+  if (Object.values(change).some(value => value === undefined || isOperator(value))) {
+    const update = { definition, stored, change, known: merged(stored, change), named, withAuthors, doubtOf }
+    made = yield* settled(update)
+    plain = plainChange(update)
+  }
+  const input = merged(stored, plain)
+  if (made === undefined || defaults !== undefined) made = yield* validatedChange(definition, input, defaults)
+  assertNoPaths(definition, stored, change, made)
+  const given = named.some(({ value }) => value === undefined) ? merged(stored, plain, 'with removed') : input
+  const isPassed = (path: Path): boolean => path[0] !== definition.key && hasValueAt(change, path)
+  const document = withAuthors(yield* revised(definition, { stored, given, made, isPassed }), given)
+  defaults?.defaults.check?.(definition.name, given, document, stored)
+  const meant = withAuthors(made, given)
+  for (const { place, value } of named) {
+    const [found, output] = [valueAt(document, place), valueAt(meant, place)]
+    if (value === undefined ? output === undefined && found !== undefined : !holds(found, output, value))
+      throw refusal(definition, place, 'would not get the value that this update gives it; put the whole document')
+  }
+  warnOfStripped(definition, input, document, stored)
+  return document
+}
+
+function hasValueAt(change: unknown, [step, ...rest]: Path): boolean {
+  const value = step === undefined ? undefined : fieldOf(change, step)
+  return isPatch(value) ? hasValueAt(value.operand, rest) : value !== undefined
+}
+
+/** Whether a value has all of the schema's output. K6 may add fields, and K8 may keep an input. */
+function holds(found: unknown, output: unknown, input: unknown): boolean {
+  if (output === undefined || isSame(found, output) || (input !== undefined && isSame(found, input))) return true
+  const isAlike = isArray(output)
+    ? isArray(found) && found.length === output.length
+    : isRecord(output) && isRecord(found)
+  if (!isAlike) return false
+  const origins = isArray(output) && isArray(input) ? originsOf(output, input) : undefined
+  return Object.entries(output as Fields).every(([step, one], i) =>
+    holds(fieldOf(found, step), one, fieldOf(input, origins?.[i] ?? step)),
+  )
+}
+
+/**
+ * Corrects the values that depend on the schema: those of operators and of removed fields. Returns
+ * the schema's output, unless a correction has outdated it.
+ */
+function* settled(update: Update): Steps<Fields | undefined> {
+  const { definition, stored, named } = update
+  for (const one of named) if (kindOf(one) === 'arrayRemove') one.value = yield* withoutParsed(update, one)
+  const unions = named.filter(one => kindOf(one) === 'arrayUnion')
+  let input = inputWith(update)
+  let made = unions.length > 0 ? (yield* probed(definition, input)).made : undefined
+  // A list with a maximum or without duplicates may refuse an element that it has already.
+  for (const one of made === undefined ? unions : []) {
+    const [parse] = parsersAt(definition, one.place, 'elements', update.known)
+    one.value = distinct(stored, one, withStripped(yield* parse!(one.value as []), one.value) as [])
+  }
+  if (made === undefined && unions.length > 0) input = inputWith(update)
+  made ??= yield* validated(definition, input)
+  const outputs = update.withAuthors(made, input)
+  const normalized = new Map<Named, unknown>()
+  const corrected = new Map<Named, unknown>()
+  const reset: Named[] = []
+  for (const one of named) {
+    const { place, passed, value } = one
+    const [before, output] = [valueAt(stored, place), valueAt(outputs, place)]
+    if (passed === undefined && output !== undefined && before !== undefined) reset.push(one)
+    const kind = kindOf(one)
+    if (passed === undefined || (kind === undefined && place.length === 1)) continue
+    if (output === undefined)
+      throw refusal(definition, place, 'is not in the schema; check the name, and reach a nested field with patch()')
+    if (isSame(value, output)) continue
+    if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
+      throw refusal(definition, place, transformed)
+    if (!agree(value, output)) normalized.set(one, output)
+    if (kind === 'arrayUnion') corrected.set(one, distinct(stored, one, output as []))
+  }
+  if (normalized.size > 0) yield* assertStable(update, made, normalized)
+  for (const [one, value] of corrected) one.value = value
+  // A field with a default cannot be absent, so it keeps its value, unless that no longer fits.
+  const keeping = (some: readonly Named[]) =>
+    probed(definition, inputWith(update, new Map(some.map(one => [one, valueAt(stored, one.place)]))))
+  const allFit = reset.length > 0 && (yield* keeping(reset)).made !== undefined
+  for (const one of reset) if (allFit || (yield* keeping([one])).made) one.value = valueAt(stored, one.place)
+  return corrected.size + reset.length === 0 ? made : undefined
+}
+
+/** An operator mixes inputs with stored outputs, so the schema has to leave its output alone. */
+function* assertStable(update: Update, made: Fields, outputs: ReadonlyMap<Named, unknown>): Steps<void> {
+  const input = inputWith(update, outputs)
+  const again = (yield* probed(update.definition, input)).made
+  for (const [{ place }, output] of outputs) {
+    // A fallback for an invalid value may have replaced the whole patched object.
+    const name = place[0]!
+    const isReplaced = agree(input[name], again?.[name]) && !agree(input[name], made[name])
+    if (isReplaced || !agree(output, valueAt(again, place))) throw refusal(update.definition, place, transformed)
+  }
+}
+
+/** Drops the new elements that equal an earlier one once both are parsed. */
+function distinct(stored: Fields, { place, value }: Named, output: readonly unknown[]): unknown[] {
+  const [list, before] = [value as unknown[], (valueAt(stored, place) ?? []) as unknown[]]
+  const parsed = new Map(originsOf(output, list)?.map((from, i) => [from, output[i]]))
+  const known = new ValueSet([])
+  return list.filter((one, i) => known.add(parsed.get(i) ?? one) || i < before.length)
+}
+
+/** Removes by their parsed form the operands of `arrayRemove` that equal no stored element. */
+function* withoutParsed(update: Update, { place, passed, value }: Named): Steps<unknown> {
+  const operands = (passed as Operator).operand as unknown[]
+  const { definition, stored } = update
+  const before = (valueAt(stored, place) ?? []) as unknown[]
+  const present = new ValueSet(before)
+  const missed = operands.filter(one => !present.has(one))
+  if (missed.length === 0) return value
+  const doubts = missed.map(one => update.doubtOf(one))
+  const removed = new ValueSet(operands)
+  const found = new Set<number>()
+  for (const parse of parsersAt(definition, place, 'elements', update.known)) {
+    const [outputs, second, elements] = [yield* parse(missed), yield* parse(missed), yield* parse(before)]
+    // A stored element may be older than a default, or have fields of a newer schema.
+    const [known, sought] = [new ValueSet(elements), new ValueSet([])]
+    for (const [i, output] of outputs.entries()) {
+      if (output === undefined) continue
+      const whole = withStripped(output, missed[i])
+      removed.add(output)
+      sought.add(whole)
+      if (present.has(output) || known.has(whole)) found.add(i)
+      else if (drawnIn(missed[i], output, second[i]).length > 0) doubts[i] ??= 'lacks a value that the schema generates'
+    }
+    for (const [i, element] of elements.entries()) if (sought.has(element)) removed.add(before[i])
+  }
+  const doubt = doubts.find((one, i) => one !== undefined && !found.has(i))
+  if (doubt === undefined) return before.filter(one => !removed.has(one))
+  throw refusal(
+    definition,
+    place,
+    `arrayRemove() finds no such element, and its operand ${doubt}; pass a stored element`,
+  )
+}

@@ -1,0 +1,71 @@
+/** Runs a schema on one part of a document: the value of a field, or some elements of a list. */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { isArray } from '../../core-ports/options.ts'
+import type { Fields } from '../format/layout.ts'
+import { areTimesInOrder, copyOf, fieldOf, isRecord, isSame, valueAt, withValueAt } from '../format/values.ts'
+import { filledIn } from './defaults.ts'
+import type { Definition } from './definitions.ts'
+import { type Filled, leavesOf } from './drawn-ids.ts'
+import { fieldsOf } from './field-tree.ts'
+import { awaited, type Steps } from './validation.ts'
+import type { Place } from './watched-fields.ts'
+
+/** Returns the output for each value, or `undefined` for one that the schema refuses. */
+export type Parser = (values: readonly unknown[]) => Steps<readonly unknown[]>
+
+function* parsed(schema: StandardSchemaV1, input: unknown): Steps<unknown> {
+  try {
+    const result = yield* awaited(schema['~standard'].validate(copyOf(input)))
+    return result.issues === undefined ? result.value : undefined
+  } catch {
+    // The validation of the whole document reports it.
+    return undefined
+  }
+}
+
+/**
+ * One parser for each variant that the tags in `known` allow.
+ * @param whole The document in which the part is parsed if it has no schema of its own.
+ */
+export function parsersAt(
+  definition: Definition,
+  place: Place,
+  part: 'value' | 'elements',
+  known: Fields,
+  whole = () => known,
+): Parser[] {
+  const parserOf = (schema: StandardSchemaV1): Parser =>
+    function* (values) {
+      const outputs = []
+      for (const value of values) outputs.push(yield* parsed(schema, value))
+      return outputs
+    }
+  function* inDocument(values: readonly unknown[]): Steps<readonly unknown[]> {
+    const document = whole()
+    const stored = valueAt(document, place)
+    // A list may have a minimum or a maximum length.
+    for (const input of part === 'value' ? values : [values, [...(isArray(stored) ? stored : []), ...values]]) {
+      const output = valueAt(yield* parsed(definition.schema, withValueAt(document, place, input)), place)
+      if (part === 'value') return [output]
+      if (isArray(output) && output.length === fieldOf(input, 'length')) return output.slice(-values.length)
+    }
+    return []
+  }
+  const schemas = fieldsOf(definition).schemasAt(part === 'value' ? place : [...place, -1], known)
+  return schemas.length === 0 ? [inDocument] : schemas.map(parserOf)
+}
+
+/** The defaults in an output that are random or come from the clock, as a second run shows. */
+export const drawnIn = (input: unknown, output: unknown, second: unknown): Filled =>
+  filledIn(output, input).filter(
+    one => !isSame(one[1], valueAt(second, one[0])) || leavesOf(one).some(({ value }) => areTimesInOrder(value)),
+  )
+
+/** The output with the fields that the schema has stripped. A newer schema may declare them. */
+export function withStripped(made: unknown, given: unknown): unknown {
+  if (isArray(made) && isArray(given) && made.length === given.length)
+    return made.map((element, i) => withStripped(element, given[i]))
+  if (!isRecord(made) || !isRecord(given)) return made === undefined ? given : made
+  const names = Object.keys({ ...given, ...made })
+  return Object.fromEntries(names.map(name => [name, withStripped(fieldOf(made, name), fieldOf(given, name))]))
+}

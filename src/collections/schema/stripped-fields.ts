@@ -1,0 +1,37 @@
+/** A write ignores a field that its schema strips. That is usually a typing error, so it warns. */
+import type { Fields } from '../format/layout.ts'
+import { fieldOf, isRecord, isSame, type Path } from '../format/values.ts'
+import type { Definition } from './definitions.ts'
+import { fieldsOf, placeOf } from './field-tree.ts'
+
+/** An input may contain itself. */
+const depthMax = 8
+
+/**
+ * @param kept The document that the write stores, if that is known.
+ * @param stored The former document. A write may pass on its values.
+ */
+export function warnOfStripped(definition: Definition, input: unknown, kept?: Fields, stored?: Fields): void {
+  const visit = (given: unknown, made: unknown, before: unknown, path: Path): void => {
+    if (given === made || path.length > depthMax) return
+    if (Array.isArray(given)) {
+      for (let i = 0; i < given.length; i++)
+        if (typeof given[i] === 'object') visit(given[i], fieldOf(made, i), fieldOf(before, i), [...path, i])
+      return
+    }
+    if (!isRecord(given)) return
+    for (const name in given) {
+      const value = given[name]
+      const output = (made as Fields | undefined)?.[name]
+      if (value === output) continue
+      const former = fieldOf(before, name)
+      const isLost = (output === undefined || output === former) && value !== undefined && !isSame(value, former)
+      if (isLost && fieldsOf(definition).strips(path, name, input, kept && output === undefined ? 'some' : 'every'))
+        definition.warn!(
+          `the schema of "${definition.name}" has no field "${[...placeOf(path), name].join('.')}", so a write ignores it; check the name`,
+        )
+      else if (typeof value === 'object') visit(value, output, former, [...path, name])
+    }
+  }
+  if (definition.warn !== undefined) visit(input, kept, stored, [])
+}

@@ -1,0 +1,270 @@
+/** K21: a change means the same on each path, with each validator, and under each release. */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { type } from 'arktype'
+import * as v from 'valibot'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import { arrayRemove, arrayUnion, collection, open, patch } from '../../../platform/node/entry.ts'
+import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
+import { fieldsOf } from '../../../src/collections/schema/field-tree.ts'
+import { insertOf, updateOf } from '../../../src/collections/write/edits.ts'
+import { TransactionDefaults } from '../../../src/database/transaction/defaults.ts'
+import { decodeArgument, encodeArgument } from '../../../src/drafts/record/arguments.ts'
+import { offlineDevice, shownBy } from '../drafts/device.ts'
+import { type Row, rowsWith } from '../drafts/migrations.ts'
+
+const newId = (): string => crypto.randomUUID()
+const vText = v.pipe(v.string(), v.trim())
+const vOptional = v.optional(v.string())
+const arkOption = type({ id: ['string', '=', newId], text: 'string' })
+
+const validators = {
+  zod: {
+    block: z.object({
+      id: z.string(),
+      body: z.discriminatedUnion('kind', [
+        z.object({ kind: z.literal('note'), text: z.string().trim() }),
+        z.object({ kind: z.literal('link'), url: z.string() }),
+      ]),
+      tags: z.array(z.string().trim()),
+      shares: z.array(z.object({ user: z.string(), role: z.string().default('reader') })).max(2),
+      options: z.array(z.object({ id: z.string().default(newId), text: z.string() })).min(2),
+    }),
+    figure: (more: boolean) =>
+      z.discriminatedUnion('kind', [
+        z.object({ id: z.string(), kind: z.literal('box'), look: z.object({ label: z.string().default('box') }) }),
+        z.object({
+          id: z.string(),
+          kind: z.literal('dot'),
+          look: z.object({ size: z.number(), ...(more && { label: z.string().optional() }) }),
+        }),
+      ]),
+  },
+  valibot: {
+    block: v.object({
+      id: v.string(),
+      body: v.variant('kind', [
+        v.object({ kind: v.literal('note'), text: vText }),
+        v.object({ kind: v.literal('link'), url: v.string() }),
+      ]),
+      tags: v.array(vText),
+      shares: v.pipe(v.array(v.object({ user: v.string(), role: v.optional(v.string(), 'reader') })), v.maxLength(2)),
+      options: v.pipe(v.array(v.object({ id: v.optional(v.string(), newId), text: v.string() })), v.minLength(2)),
+    }),
+    figure: (more: boolean) =>
+      v.variant('kind', [
+        v.object({ id: v.string(), kind: v.literal('box'), look: v.object({ label: v.optional(v.string(), 'box') }) }),
+        v.object({
+          id: v.string(),
+          kind: v.literal('dot'),
+          look: more ? v.object({ size: v.number(), label: vOptional }) : v.object({ size: v.number() }),
+        }),
+      ]),
+  },
+  arktype: {
+    block: type({
+      id: 'string',
+      body: type({ kind: "'note'", text: 'string.trim' }).or({ kind: "'link'", url: 'string' }),
+      tags: 'string.trim[]',
+      shares: type({ user: 'string', role: "string = 'reader'" }).array().atMostLength(2),
+      options: arkOption.array().narrow(list => list.length >= 2),
+    }).onDeepUndeclaredKey('delete'),
+    figure: (more: boolean) =>
+      type.raw([
+        { id: 'string', kind: "'box'", look: { label: "string = 'box'" } },
+        '|',
+        { id: 'string', kind: "'dot'", look: { size: 'number', ...(more && { 'label?': 'string' }) } },
+      ]),
+  },
+}
+const [ada, bob] = ['ada', 'bob'].map(user => ({ user, role: 'reader' }))
+const options = ['x', 'y', 'z'].map(id => ({ id, text: id }))
+const block = { id: 'a', body: { kind: 'note', text: 'old' }, tags: ['t'], shares: [ada, bob], options }
+const dot = { id: 'a', kind: 'dot', look: { size: 1, label: 'old' } }
+
+const definitionOf = (schema: StandardSchemaV1, version = 1) => definitionsOf(rowsWith(schema, { version }))[0]!
+const drafted = (schema: StandardSchemaV1, change: Row) =>
+  decodeArgument(
+    encodeArgument(collectionLayer(rowsWith(schema)).draftedArgument('rows', 'update', ['a', change])),
+  ) as Row
+const run = async (schema: StandardSchemaV1, argument: Row, stored: Row, version = 1) =>
+  (await draftedEdit(definitionOf(schema, version), 'update', argument)).decide(stored)
+
+type Update = (schema: StandardSchemaV1, stored: Row, change: Row) => Promise<unknown>
+const direct: Update = async (schema, stored, change) => updateOf(definitionOf(schema), 'a', change).decide(stored)
+const asDraft: Update = async (schema, stored, change) => run(schema, drafted(schema, change), stored)
+const migrated: Update = async (schema, stored, change) =>
+  run(schema, { ...drafted(schema, change), base: stored }, stored, 2)
+
+describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure }) => {
+  describe.each(Object.entries({ direct, asDraft, migrated }))('%s', (_, update) => {
+    it.each<[string, Row, Row]>([
+      ['patches a variant', { body: patch({ text: ' new ' }) }, { body: { kind: 'note', text: 'new' } }],
+      ['changes the variant', { body: patch({ kind: 'link', url: 'u' }) }, { body: { kind: 'link', url: 'u' } }],
+      ['adds parsed elements once', { tags: arrayUnion(' t', 'u ', 'u') }, { tags: ['t', 'u'] }],
+      ['adds nothing to a full list', { shares: arrayUnion({ user: 'bob' }) }, {}],
+      ['removes trimmed text', { tags: arrayRemove(' t ') }, { tags: [] }],
+      ['removes an element without its default', { shares: arrayRemove({ user: 'bob' }) }, { shares: [ada] }],
+    ])('%s', async (_, change, effect) => {
+      expect(await update(schema, block, change)).toEqual({ ...block, ...effect })
+    })
+
+    it('refuses what cannot have its effect', async () => {
+      await expect(update(schema, block, { body: patch({ url: 'u' }) })).rejects.toThrow('not in the schema')
+      await expect(update(schema, block, { options: arrayRemove({ text: 'x' }) })).rejects.toThrow('no such element')
+    })
+
+    it('removes nothing, except over a migration', async () => {
+      const result = update(schema, block, {
+        shares: arrayRemove({ user: 'eve' }),
+        options: arrayRemove({ id: 'q', text: 'q' }),
+      })
+      if (update === migrated) await expect(result).rejects.toThrow('is of version 1')
+      else expect(await result).toEqual(block)
+    })
+
+    it('replaces an object by the schema of the stored variant', async () => {
+      expect(await update(figure(true), dot, { look: { size: 2 } })).toEqual({ ...dot, look: { size: 2 } })
+    })
+  })
+
+  it('D10 a draft fixes the id of an element in a list with a minimum', async () => {
+    const argument = drafted(schema, { options: arrayUnion({ text: 'new' }) })
+    expect(await run(schema, argument, block)).toEqual(await run(schema, argument, block))
+  })
+
+  it('D17 a field is newer although another variant had its name before', async () => {
+    const lookAfter = async (isNewer: boolean, look: unknown) =>
+      (await run(figure(!isNewer), drafted(figure(isNewer), { look }), dot))!['look']
+    expect(await lookAfter(false, { size: 2 })).toEqual({ size: 2, label: 'old' })
+    expect(await lookAfter(true, { size: 2 })).toEqual({ size: 2 })
+    expect(await lookAfter(true, patch({ label: 'new' }))).toEqual({ size: 1, label: 'new' })
+  })
+
+  it('runs a patch of release 0.5, which has recorded only the tag', async () => {
+    const names = { '[]': ['body', 'id'], '["body"]': ['kind'] }
+    const argument = { ...drafted(schema, { body: patch({ text: 'new' }) }), names }
+    for (const version of [1, 2])
+      expect(await run(schema, { ...argument, base: block }, block, version)).toMatchObject({ body: { text: 'new' } })
+  })
+
+  it('lists the fields of all variants', () => {
+    expect(fieldsOf({ schema }).allPlaces().map(String)).toEqual(expect.arrayContaining(['body,text', 'body,url']))
+  })
+
+  it('warns once of each stripped field', async () => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+    const db = await open({ name: newId(), storage: 'memory', collections: rowsWith(schema), mutators: {} })
+    onTestFinished(() => db.close().finally(() => warn.mockRestore()))
+    await db.collections.rows.insert({ ...block, due: 1 })
+    await db.collections.rows.update('a', {
+      due: 1,
+      shares: arrayUnion({ user: 'bob' }),
+      options: arrayUnion({ text: '', two: 2 }),
+    } as Row)
+    await db.draft.rows.update('a', { done: true, body: patch({ kind: 'link', url: 'u' }) } as Row).committed
+    expect(warn.mock.calls.map(([text]) => /no field "(.+?)"/.exec(text)?.[1])).toEqual(['due', 'options.two', 'done'])
+  })
+})
+
+describe.each(Object.entries({ direct, asDraft }))('%s', (_, update) => {
+  const cents = z.number().transform(n => n * 100)
+  const schema = z.object({ id: z.string(), bill: z.object({ cents, note: z.string() }), parts: z.array(cents) })
+  const stored = { id: 'a', bill: { cents: 100, note: '' }, parts: [100] }
+
+  it('K8 an operator works beside a value that would be transformed twice, but not on it', async () => {
+    expect(await update(schema, stored, { bill: patch({ note: 'n' }) })).toEqual({
+      ...stored,
+      bill: { cents: 100, note: 'n' },
+    })
+    for (const change of [{ bill: patch({ cents: 2 }) }, { parts: arrayUnion(2) }])
+      await expect(update(schema, stored, change)).rejects.toThrow('transforms')
+  })
+
+  it('refuses an operand for which a fallback would replace stored values', async () => {
+    const bill = z.object({ cents: z.number(), note: z.string() }).catch({ cents: 0, note: '' })
+    const lenient = z.object({ id: z.string(), bill, parts: z.array(z.number()).catch([]) })
+    for (const change of [{ bill: patch({ note: 1 }) }, { parts: arrayUnion('x') }])
+      await expect(update(lenient, stored, change)).rejects.toThrow('transforms')
+  })
+
+  it('parses an operand in the document if it has no schema of its own', async () => {
+    const hidden = z.preprocess(async row => row, validators.zod.block)
+    expect(await update(hidden, block, { shares: arrayRemove({ user: 'bob' }) })).toMatchObject({ shares: [ada] })
+  })
+})
+
+it.each([{ tags: [] }, { body: patch({ text: 'new' }) }])('K21 fails if a later step undoes %j', change => {
+  const defaults = new TransactionDefaults()
+  defaults.check = (_name, _given, document) => void Object.assign(document as Row, block)
+  const edit = updateOf(definitionOf(validators.zod.block), 'a', change, { defaults, space: '' })
+  // The unknown field makes the document another object than the schema's output.
+  expect(() => edit.decide({ ...block, newer: 1 })).toThrow('would not get the value')
+})
+
+it('D17 a newer field stays with its element among otherwise equal ones', async () => {
+  const release = (more = {}) => z.object({ id: z.string(), list: z.array(z.object({ n: z.number(), ...more })) })
+  const listAfter = async (before: object[], list: unknown) =>
+    (await run(release(), drafted(release({ due: z.number().optional() }), { list }), { id: 'a', list: before }))![
+      'list'
+    ]
+  const [plain, due] = [{ n: 1 }, { n: 1, due: 2 }]
+  expect(await listAfter([{ n: 1, due: 1 }, plain], [due, plain])).toEqual([due, plain])
+  expect(await listAfter([plain], arrayUnion(due))).toEqual([plain, due])
+})
+
+it('a patch with only empty objects crosses a migration', async () => {
+  const schema = z.looseObject({ id: z.string() })
+  expect(await migrated(schema, { id: 'a', map: { a: {} } }, { map: patch({ b: {} }) })).toEqual({
+    id: 'a',
+    map: { a: {}, b: {} },
+  })
+})
+
+it('K9 a run under a new version keeps only the defaults that are still valid', async () => {
+  const [first, second] = [new TransactionDefaults(), new TransactionDefaults()]
+  const insert = async (shape: z.ZodRawShape, version: number, defaults: TransactionDefaults) => {
+    const definition = definitionOf(z.object({ id: z.string().default(newId), ...shape }), version)
+    return (await insertOf(definition, {}, { defaults, space: '' })).likely!
+  }
+  const { id } = await insert({ gone: z.string().default('x'), n: z.string().default('1') }, 1, first)
+  second.earlier = first.made()
+  expect(await insert({ n: z.number().default(1) }, 2, second)).toEqual({ id, n: 1 })
+})
+
+it('arrayRemove is refused if a pending draft has shown its element otherwise than it is stored', async () => {
+  let at = 1
+  const start = await offlineDevice(rowsWith(z.looseObject({ id: z.string() })), {
+    add: (tx, _: null) => tx.collections.rows.update('a', { list: arrayUnion({ at }) }),
+  })
+  const { db, connect } = await start()
+  await db.collections.rows.put({ id: 'a', list: [{ at: 0 }] })
+  const live = db.collections.rows.liveOne('a')
+  await live.ready
+  db.mutate.add(null)
+  await shownBy(live, row => (row!['list'] as []).length > 1)
+  const removals = [0, 0, 1].map(shown => db.draft.rows.update('a', { list: arrayRemove({ at: shown }) }).committed)
+  at = 2
+  connect()
+  await removals[1]
+  await expect(removals[2]).rejects.toThrow('came from a pending draft')
+})
+
+it('the declared fields of a loose object can be its key and columns', async () => {
+  const schema = z.looseObject({ id: z.string(), n: z.number(), text: z.string() })
+  const rows = collection({
+    schema,
+    key: 'id',
+    indexes: { byN: ['n'], search: { words: ['text'] } },
+    totals: { sum: { sum: 'n' } },
+  })
+  // @ts-expect-error: its type is not known
+  collection({ schema, key: 'other' })
+  const db = await open({ name: newId(), storage: 'memory', collections: { rows } })
+  onTestFinished(() => db.close())
+  await db.collections.rows.insert({ id: 'a', n: 1, text: '', other: 1 })
+  await db.collections.rows.update('a', { n: 2, other: 2 })
+  expect(await db.collections.rows.find({ where: { n: { gt: 1 } }, orderBy: 'n' })).toMatchObject([{ other: 2 }])
+})
