@@ -47,6 +47,7 @@ export class CollectionSpace {
   readonly changes: ChangedDocuments
   readonly live: SpaceAccess['live']
   readonly transaction: SpaceAccess['transaction']
+  readonly earlierDrafts: SpaceAccess['earlierDrafts']
   private readonly requireLevel: SpaceAccess['requireLevel']
   private readonly shown = new Map<Definition, LiveCollection>()
   /** The write under way that creates a collection. All others would conflict with it. */
@@ -64,7 +65,7 @@ export class CollectionSpace {
   private readonly outdated = new Set<string>()
 
   constructor(
-    { name, core, source, live, transaction, requireLevel, isPreview = false }: SpaceAccess,
+    { name, core, source, live, transaction, earlierDrafts, requireLevel, isPreview = false }: SpaceAccess,
     definitions: readonly Definition[],
     onEvent: (event: DatabaseEvent) => void,
     builds: boolean,
@@ -78,6 +79,7 @@ export class CollectionSpace {
     this.source = source
     this.live = live
     this.transaction = transaction
+    this.earlierDrafts = earlierDrafts
     this.requireLevel = requireLevel
     // Previews run again and again, and the sender meets the same errors.
     this.onEvent = isPreview ? () => {} : onEvent

@@ -260,7 +260,17 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
 
   /** For hosts of guests: deletes existing documents that may refer to each other. */
   deleteAll(ids: readonly unknown[]): Promise<void> {
-    return this.write(() => ({ run: () => writeAll({ ...this.part, definition: this.definition }, 'deleteMany', ids) }))
+    const { part, definition } = this
+    const edits = ids.map(id => deleteOf(definition, id))
+    return this.write(() => ({ run: () => writeAll({ ...part, definition }, 'deleteMany', ids, edits) }))
+  }
+
+  /** For hosts of guests: as `store`, for documents that may take each other's unique values. */
+  storeAll(documents: readonly Fields[]): Promise<void> {
+    const { part, definition } = this
+    const ids = documents.map(document => document[definition.key])
+    const edits = documents.map(document => storeOf(definition, document))
+    return this.write(() => ({ run: () => writeAll({ ...part, definition }, 'updateMany', ids, edits) }))
   }
 
   private counted(kind: QueryWrite['kind'], options: unknown, query: unknown, change?: unknown) {

@@ -170,6 +170,8 @@ export interface SpaceAccess {
    */
   live(id: string, open: OpenLive, first: () => unknown, about?: LiveCall): LiveResult
   readonly transaction: KeySpace['transaction']
+  /** As in `LayersAbove`. */
+  earlierDrafts(collection: string): Promise<unknown> | undefined
   /** See `requireLevelIn`. */
   readonly requireLevel: RequireLevel
   /** Nothing that is written here is kept, so no index is built. */

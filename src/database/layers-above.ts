@@ -18,6 +18,11 @@ export interface LayersAbove<C = unknown> {
   readonly live?: StartLive
   /** Whether live results show more than there is. */
   readonly hasDrafts?: () => boolean
+  /**
+   * Resolves when the present drafts that may touch this collection are decided, or held by a full
+   * room. Undefined if there are none.
+   */
+  readonly earlierDrafts?: (space: string, collection: string) => Promise<unknown> | undefined
   /** If the database was opened with `offline`. */
   readonly fallback?: ReadFallback | undefined
   /** The database goes on with an unfinished merge by itself, and reports its errors here. */

@@ -118,7 +118,11 @@ export class Drafts implements Live<readonly Draft[]> {
   /** Lets live results of the database, but not of its spaces, show what the drafts would write. */
   below(given: LayersAbove): LayersAbove {
     const { core, offline } = this.options
-    const layers = offline === true ? { ...given, fallback: new OfflineReads(core) } : given
+    const layers = {
+      ...given,
+      earlierDrafts: this.driver.sender.earlier.wait,
+      ...(offline === true && { fallback: new OfflineReads(core) }),
+    }
     const { live } = layers
     if (live === undefined) return layers
     const screen = this.driver.openScreen()

@@ -70,6 +70,14 @@ async function hosted(dir: string, access: 'member' | 'guest') {
 }
 
 describe.each(['witness', 'member', 'guest'] as const)('%s', kind => {
+  it('K31: a write by query does not wait for a draft that does not fit', async () => {
+    const db = await fullRoom(kind)
+    const draft = db.draft.notes.insert(note('new'))
+    expect(await db.collections.notes.deleteMany({ where: { id: 'none' } })).toEqual({ count: 0 })
+    expect(await db.collections.notes.deleteMany({})).toEqual({ count: 1 })
+    await draft.committed
+  })
+
   it.each(['delete', 'update', 'mutator'] as const)('a later %s frees the room', async how => {
     const db = await fullRoom(kind)
     const { notes } = db.draft

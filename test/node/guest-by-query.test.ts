@@ -1,15 +1,26 @@
 /** `updateMany` and `deleteMany` under the rules and limits of a host. */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { collection } from '../../platform/node/entry.ts'
+import { collection, increment } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
 import type { Database } from '../../src/api/types.ts'
 import type { GuestLimits } from '../../src/sync/rules/limits.ts'
 import type { Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 
-const schema = z.object({ id: z.number(), by: z.string(), text: z.string().default(''), next: z.number().optional() })
+const schema = z.object({
+  id: z.number(),
+  by: z.string(),
+  text: z.string().default(''),
+  next: z.number().optional(),
+  place: z.number().optional(),
+})
 const collections = {
-  notes: collection({ schema, key: 'id', indexes: { byUser: ['by'] }, references: { next: 'notes' } }),
+  notes: collection({
+    schema,
+    key: 'id',
+    indexes: { byUser: ['by'], place: { on: ['place'], unique: true } },
+    references: { next: 'notes' },
+  }),
 }
 type App = Database<typeof collections>
 const mine = { index: 'byUser', eq: ['ada'] } as const
@@ -53,6 +64,15 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
     await expect(notes.deleteMany(mine)).rejects.toMatchObject({ code: 'REFERENCED' })
     await all.delete(5)
     expect([await notes.deleteMany(mine), await all.count()]).toEqual([{ count: 5 }, 0])
+  })
+
+  test('shifts and swaps unique values, unless another user has one of them', async () => {
+    const { all, notes } = await start(3)
+    await all.updateMany({}, note => ({ ...note, place: note.by === 'ada' ? note.id : 4 }))
+    expect(await notes.updateMany(mine, { place: increment(1) })).toEqual({ count: 3 })
+    await expect(notes.updateMany(mine, { place: increment(1) })).rejects.toMatchObject({ code: 'UNIQUE' })
+    await notes.updateMany(mine, note => ({ ...note, place: 4 - note.place! }))
+    expect((await all.find({ index: 'place' })).map(({ id }) => id)).toEqual([2, 1, 0, 3])
   })
 
   test('fits its batches to the size of a message, and to the rate of writes', async () => {

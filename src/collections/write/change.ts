@@ -5,7 +5,7 @@
  * K2  A document and its index entries change in one write, which checks the document's version.
  * K3  Entries are added only if they are absent, and deleted only if they are present, so that a
  *     watcher of an index can count.
- * K4  `unique` is the check that the entry is absent.
+ * K4  `unique` is the check that the entry is absent, or that its owner gives it up.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
@@ -59,6 +59,8 @@ export interface Seen {
   /** Undefined: there is no such document. */
   readonly stored: StoredDocument | undefined
   readonly entries: Pick<KeyMap<SeenEntry>, 'get'>
+  /** Whether this owner of a unique entry gives it up in the same write. */
+  readonly givesUp?: (owner: Uint8Array, wanted: UniqueEntry) => boolean
 }
 
 export interface UniqueEntry {
@@ -103,7 +105,7 @@ export type PlannedWrite = Pick<Planned, 'ops' | 'entriesFrom' | 'checks' | 'add
  */
 export function planChange(
   definition: Definition,
-  { known, stored, entries }: Seen,
+  { known, stored, entries, givesUp }: Seen,
   id: Uint8Array,
   document: Fields | undefined,
   looksFirst: boolean,
@@ -186,8 +188,9 @@ export function planChange(
       if (collection.isMigrating || index.state === 'building') contested.push({ index, entry })
       const seen = entries.get(entry)
       if (seen === undefined && looksFirst) unseen.push(entry)
-      if (seen !== undefined && seen.owner !== null && !equalBytes(seen.owner, id)) taken.push(...takenIn(index))
-      checks.push({ key: entry, at: timestamp(0) })
+      const isOwned = seen !== undefined && seen.owner !== null && !equalBytes(seen.owner, id)
+      if (isOwned && !givesUp?.(seen.owner, { index, entry })) taken.push(...takenIn(index))
+      checks.push({ key: entry, at: isOwned ? seen.at : timestamp(0) })
     }
   }
   if (taken.length > 0) throw notUnique(definition.name, taken)

@@ -89,12 +89,14 @@ export class ManyPlan {
     for (let i = 0; i < ops.length; i++) {
       const op = ops[i]!
       const earlier = changed.get(op.key)
+      // An earlier document has taken over the unique entry that this one gives up.
+      if (op.type === 'delete' && earlier?.list === entries && isChangedEntry(entries[earlier.position]!, id)) continue
       this.bytes += bytesOf(op) - (earlier === undefined ? 0 : bytesOf(earlier.list[earlier.position]!))
       if (earlier !== undefined) earlier.list[earlier.position] = op
       else {
         const list = i < entriesFrom ? others : entries
         if (mayMeet) changed.set(op.key, { list, position: list.length })
-        if (list === entries) this.formerOwners.push(op.type === 'put' ? null : id)
+        if (list === entries) this.formerOwners.push(op.type === 'put' ? (this.read.get(op.key)?.owner ?? null) : id)
         list.push(op)
       }
     }

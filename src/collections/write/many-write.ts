@@ -2,8 +2,10 @@
  * The write of many documents: read, plan, write, and after a conflict start again.
  *
  * K17 Many documents are stored as single calls in one transaction would store them, or not at all.
+ *     But `updateMany` has no order, so `unique` is judged on its result.
  */
 
+import { equalBytes } from '../../base/bytes.ts'
 import { detailsOf } from '../../base/error-details.ts'
 import { isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
@@ -14,7 +16,7 @@ import { batchOpsMax } from '../../core-ports/limits.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { collectionIn, type StoredIndex } from '../format/catalog.ts'
 import { type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
-import { type Fields, keyIn } from '../format/layout.ts'
+import { entryKeys, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument } from '../format/stored-document.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -28,6 +30,7 @@ import {
   planChange,
   type SeenEntry,
   type StoredDocument,
+  type UniqueEntry,
 } from './change.ts'
 import { atPosition, type ManyEdits, tooManyKeys } from './many-edits.ts'
 import { ManyPlan } from './many-plan.ts'
@@ -139,6 +142,13 @@ export class ManyWrite {
     const documents: Fields[] = []
     let awaited: string | undefined
     let takesNew: boolean | undefined
+    const results = await this.resultsOf(state)
+    const givesUp = (owner: Uint8Array, { index, entry }: UniqueEntry): boolean => {
+      const result = results?.get(owner)
+      return result !== undefined && !entryKeys(index, result, owner).some(one => equalBytes(one, entry))
+    }
+    /** The checks of unbuilt indexes, by position. They need the rows of the whole result. */
+    const deferred = new Map<number, () => Promise<void> | undefined>()
     for (const { id, kind, decide } of this.many.edits) {
       let planned: Planned | Uint8Array
       try {
@@ -156,10 +166,12 @@ export class ManyWrite {
         }
         if (takesNew && stored === undefined && kind !== 'delete') planned = encodeDocument(document, definition)
         else {
-          const seen = { known: plan.known, stored, entries: plan }
-          planned = planChange(definition, seen, id, document, isInformed, target.totals)
-          const checking =
-            document && target.claims?.check(definition, { known: state.known, stored }, planned, document, writer)
+          const seen = { known: plan.known, stored, entries: plan, givesUp }
+          const change = planChange(definition, seen, id, document, isInformed, target.totals)
+          const check = () => target.claims?.check(definition, { known: state.known, stored }, change, document, writer)
+          planned = change
+          if (results !== undefined) deferred.set(documents.length, check)
+          const checking = results === undefined ? document && check() : undefined
           if (checking !== undefined) await checking
           // A document that cannot be migrated keeps totals incomplete, so its removal cannot wait.
           if (stored === undefined || former !== undefined) awaited ??= planned.awaited
@@ -175,7 +187,27 @@ export class ManyWrite {
         takesNew ??= plan.takesNew(definition)
       }
     }
+    for (const [position, check] of deferred)
+      await check()?.catch(error => Promise.reject(atPosition(error, position, this.many.named)))
     return { state, plan, documents, awaited }
+  }
+
+  /** The new documents by id, if they may take each other's unique values. */
+  private async resultsOf({ known, rows }: State): Promise<KeyMap<Fields> | undefined> {
+    const { definition, many } = this
+    const collection = many.kind === 'updateMany' ? collectionIn(known.catalog, definition.name) : undefined
+    // The write that begins a migration adds the declared indexes.
+    if (!collection || ![...collection.indexes, ...definition.indexes].some(({ unique }) => unique)) return undefined
+    const results = new KeyMap<Fields>()
+    try {
+      for (const { id, kind, decide } of many.edits) {
+        const stored = documentIn(rows.get(keyIn(collection.number, id)))
+        results.set(id, (await decide(stored && (await formerOf(stored, definition, kind === 'put')), stored))!)
+      }
+    } catch (error) {
+      throw atPosition(error, results.size, many.named)
+    }
+    return results
   }
 
   /** The present rows, as the plan leaves them. A document that keeps a value adds no entry. */

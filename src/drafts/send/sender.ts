@@ -29,6 +29,7 @@ import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { limitOf } from '../refusal.ts'
 import type { DraftChannel, DraftRecord, DraftsElsewhere } from './channel.ts'
+import { EarlierDrafts } from './earlier-drafts.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
 import type { Holdups } from './holdups.ts'
 import { PeerChannel } from './peer-channel.ts'
@@ -73,6 +74,7 @@ type State =
 export class Sender {
   private options: SenderOptions
   readonly watermark: ExecutedWatermark
+  readonly earlier: EarlierDrafts
   private readonly unsubscribe: () => void
   private state: State = { type: 'idle' }
   /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
@@ -87,6 +89,7 @@ export class Sender {
   constructor(options: SenderOptions) {
     this.options = options
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
+    this.earlier = new EarlierDrafts(options.life.state)
     this.unsubscribe = options.core.subscribe(({ cluster }) => {
       const reach = reachOf(cluster, options.room)
       if (reach === options.life.state.reach) return
@@ -225,6 +228,7 @@ export class Sender {
     const limit = limitOf(error)
     const obstacle = limit ?? error.code
     this.obstacle = obstacle
+    this.earlier.onFailing(id, error)
     if (permanent.includes(error.code)) holdups.onFailing(id, error)
     else if (limit !== undefined || this.retries >= silentRetries)
       holdups.onFailing(id, error, () => this.obstacle === obstacle && !isCutOff(life.state))

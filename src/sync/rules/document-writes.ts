@@ -35,6 +35,7 @@ import type { Change } from './rules.ts'
 interface Documents {
   get(id: unknown): Promise<Fields | undefined>
   store(document: Fields): Promise<unknown>
+  storeAll(documents: readonly Fields[]): Promise<void>
   delete(id: unknown): Promise<void>
   deleteAll(ids: readonly unknown[]): Promise<void>
 }
@@ -182,11 +183,27 @@ export class DocumentWrites {
     await this.pause()
     const op = this.ops[position]!
     const documents = documentsOf(tx, op.definition)
-    const document = this.after(op)
     try {
-      await (document === undefined ? this.delete(documents, position) : documents.store(document))
+      await (op.row.type === 'delete' ? this.delete(documents, position) : this.store(documents, position))
     } catch (error) {
       throw isAboutDocument(error) ? this.refusalOf(op, error) : error
+    }
+  }
+
+  /** No order swaps unique values, so such a document goes together with the updates after it. */
+  private async store(documents: Documents, position: number): Promise<void> {
+    const op = this.ops[position]!
+    try {
+      await documents.store(this.after(op)!)
+    } catch (error) {
+      if (!isHarmonyError(error, 'UNIQUE')) throw error
+      const isUpdate = ({ definition, row, stored }: DocumentOp): boolean =>
+        definition.name === op.definition.name && row.type === 'put' && stored !== undefined
+      const later = this.ops.slice(position + 1).filter(isUpdate)
+      if (later.length === 0) throw error
+      await documents.storeAll([op, ...later].map(one => this.after(one)!)).catch(failure => {
+        throw isAboutDocument(failure) ? error : failure
+      })
     }
   }
 

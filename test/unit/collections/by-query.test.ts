@@ -10,7 +10,7 @@ import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { patch } from '../../../src/collections/operators.ts'
+import { increment, patch } from '../../../src/collections/operators.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -66,6 +66,9 @@ it('refuses a query that would select the wrong documents, also in a transaction
     [{ filter: async () => false }, 'must not be async'],
     [{ where: { or: [{ id: { not: { anyOf: ['1'] } } }] } }, 'where.id.not is "1"'],
     [{ orderBy: { rank: undefined }, offset: 1 }, 'orderBy.rank is undefined'],
+    [{ orderBy: 'rank', after: null }, 'after is null'],
+    [{ after: undefined, limit: undefined }, 'after is undefined'],
+    [{ offset: undefined, limit: Number.POSITIVE_INFINITY }, 'offset is undefined'],
     [{ where: { rnak: null } }, 'lacks; it has id, rank'],
   ] as [never, string][]) {
     const refusal = { code: 'VALIDATION', message: expect.stringContaining(words) }
@@ -115,6 +118,8 @@ it.each([true, false])('changes what find returns (atomic: %s)', async atomic =>
     { orderBy: { rank: 'desc' }, after: cursor, offset: 3, limit: 20 },
     { orderBy: ['place.city', { id: 'desc' }], offset: 5, filter: ({ id }: { id: number }) => id % 2 === 0 },
     { orderBy: 'place.city', limit: 20 },
+    { after: null, offset: undefined, limit: 5 },
+    { offset: 0 },
   ] as const) {
     const city = JSON.stringify(query)
     const ids = (await items.find(query)).map(({ id }) => id).sort((a, b) => a - b)
@@ -186,12 +191,83 @@ it('deletes documents that refer to each other, unless one that stays refers to 
   await fc.assert(property, { numRuns: 30 })
 })
 
-it('selects by migrated values, and deletes a document that cannot be migrated', async () => {
+async function withUnmigratable() {
   const { open } = await filled(4)
   const migrate = ({ id }: { id: number }) => ({ id, rank: id === 0 ? Number.NaN : 10 * id })
-  const { items } = open({ items: collection({ ...declared, version: 2, migrate }) }).collections
+  return open({ items: collection({ ...declared, version: 2, migrate }) }).collections.items
+}
+
+it('selects by migrated values, and fails as find does at a document that cannot be migrated', async () => {
+  const items = await withUnmigratable()
   expect(await items.updateMany({ where: { rank: 30 } }, { tags: [1] })).toEqual({ count: 1 })
   await expect(items.updateMany({}, { tags: [2] })).rejects.toMatchObject({ code: 'VALIDATION' })
-  expect(await items.deleteMany({ where: { rank: { lt: 30 } } }, batches)).toEqual({ count: 3 })
-  expect(await items.find()).toEqual([{ id: 3, rank: 30, tags: [1] }])
+  for (const query of [
+    { where: { rank: { lt: 30 } } },
+    { where: { id: 0, tags: null } },
+    { where: { or: [{ id: 1 }, { tags: null }] } },
+    { index: 'byRank', lt: 30 },
+    { index: 'byRank', limit: 1 },
+    { orderBy: { rank: 'desc' }, offset: 1 },
+  ] as const) {
+    const { code, message } = await items.find(query).catch(error => error)
+    for (const atomic of [true, false])
+      await expect(items.deleteMany(query, { atomic })).rejects.toMatchObject({ code, message })
+  }
+  expect(await items.deleteMany({ where: { rank: { gt: 10 } } })).toEqual({ count: 2 })
+  expect(await items.count()).toBe(2)
+})
+
+it.each([
+  [{}, 4],
+  [{ where: {}, orderBy: 'rank' }, 4],
+  [{ index: 'byRank' }, 4],
+  [{ limit: 2 }, 2],
+  [{ lte: 1 }, 2],
+  [{ where: { or: [{ id: { anyOf: [0, 1] } }, { id: 3 }] } }, 3],
+] as const)('deletes a document that cannot be migrated with %j', async (query, count) => {
+  expect(await (await withUnmigratable()).deleteMany(query)).toEqual({ count })
+})
+
+const ranked = { ...declared, indexes: { rank: { on: ['rank'], unique: true } } } as const
+
+it.each(['ready', 'new', 'migrating'])('judges a %s unique index on the result of the whole call', async state => {
+  const ranks = fc.oneof(fc.shuffledSubarray(upTo(6), { minLength: 1 }), fc.array(fc.nat(5), { minLength: 1 }))
+  const property = fc.asyncProperty(ranks, async given => {
+    const { open } = await filled(state === 'ready' ? 0 : 4)
+    const { items } = open({ items: collection({ ...ranked, version: state === 'migrating' ? 2 : 1 }) }).collections
+    if (state === 'ready') await items.insertMany(upTo(4).map(id => ({ id, rank: id })))
+    const wanted = upTo(4).map(id => given[id] ?? id)
+    const isUnique = new Set(wanted).size === 4
+    const moving = items.updateMany({ lt: given.length }, one => ({ ...one, rank: given[one.id]! }))
+    expect(
+      await moving.then(
+        () => 'moved',
+        error => error.code,
+      ),
+    ).toBe(isUnique ? 'moved' : 'UNIQUE')
+    const stored = (isUnique ? wanted : upTo(4)).map((rank, id) => ({ id, rank }))
+    expect(await items.find({ index: 'rank' })).toEqual(stored.sort((a, b) => a.rank - b.rank))
+    for (const { rank } of stored) await expect(items.insert({ id: 9, rank })).rejects.toMatchObject({ code: 'UNIQUE' })
+  })
+  await fc.assert(property, { numRuns: 40, seed: 1 })
+})
+
+it('passes unique values on across batches, and back within a transaction', async () => {
+  const db = (await filled(0)).open({ items: collection(ranked) })
+  const { items } = db.collections
+  await items.insertMany(upTo(200).map(id => ({ id, rank: id })))
+  await expect(items.updateMany({ lt: 199 }, { rank: increment(1) }, batches)).rejects.toMatchObject({ code: 'UNIQUE' })
+  expect(await items.updateMany({}, { rank: increment(1) }, batches)).toEqual({ count: 200 })
+  await db.transaction(async tx => {
+    for (const by of [1, -1, 2]) await tx.collections.items.updateMany({}, { rank: increment(by) })
+  })
+  expect(await items.find({ index: 'rank' })).toEqual(upTo(200).map(id => ({ id, rank: id + 3 })))
+})
+
+it('stores the unique values that a function draws', async () => {
+  const { items } = (await filled(0)).open({ items: collection(ranked) }).collections
+  await items.insertMany(upTo(200).map(id => ({ id, rank: id })))
+  let next = 1000
+  await items.updateMany({}, one => ({ ...one, rank: next++ }))
+  expect(await items.find({ index: 'rank' })).toEqual(upTo(200).map(id => ({ id, rank: id + 1000 })))
 })

@@ -1,12 +1,20 @@
-/** `updateMany` and `deleteMany` outside transactions: one transaction, or one for each batch. */
+/**
+ * `updateMany` and `deleteMany` outside transactions: one transaction, or one for each batch.
+ *
+ * K31 The call first waits for the earlier drafts that may touch its collection, because the user
+ *     has chosen it by a screen that shows them.
+ */
 import type { QueryWriteOptions } from '../../../api/collection-types.ts'
 import { detailsOf, withDetails } from '../../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { batchOpsMax } from '../../../core-ports/limits.ts'
 import { documentWriteNames, optionsOf } from '../../../core-ports/option-names.ts'
 import { flag, idempotencyKeyOf, inState, invalid, readOptions, shown, signalOf } from '../../../core-ports/options.ts'
+import { endsWithin } from '../../../core-ports/pause.ts'
+import { timeoutClock } from '../../../core-ports/timeout-clock.ts'
 import { unlessAborted } from '../../../database/abort.ts'
 import { type Patience, paced } from '../../../database/pacing.ts'
+import { innerCall } from '../../../database/transaction/inner-writes.ts'
 import type { Fields } from '../../format/layout.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import type { CollectionSpace } from '../../space.ts'
@@ -48,8 +56,12 @@ export class QueryCall {
   async run(): Promise<{ count: number }> {
     const { space, definition } = this
     const { options, signal } = this.patience
+    const untilMs = timeoutClock(space.core.clock).now() + options.timeoutMs
+    // A mutator that writes through `db` would wait for its own draft.
+    const drafts = innerCall(space.core) === undefined ? space.earlierDrafts(definition.name) : undefined
     const admitLater = await space.order.alone(space, definition, options.timeoutMs, signal)
     try {
+      if (drafts !== undefined) await this.awaitDrafts(drafts, untilMs)
       if (this.given.atomic === false) await this.inBatches((await this.select(admitLater)).groups())
       else await this.atOnce(admitLater)
       return { count: this.count }
@@ -58,6 +70,21 @@ export class QueryCall {
     } finally {
       admitLater()
     }
+  }
+
+  /** @throws TIMEOUT, NO_QUORUM, ABORTED */
+  private async awaitDrafts(drafts: Promise<unknown>, untilMs: number): Promise<void> {
+    const { core, signal } = this.patience
+    const clock = timeoutClock(core.clock)
+    const leftMs = (): number => Math.max(1, Math.ceil(untilMs - clock.now()))
+    const waiting = unlessAborted(drafts, signal, false)
+    if (!(await endsWithin(clock, leftMs(), waiting)))
+      throw new HarmonyError(
+        this.space.core.statusSnapshot().cluster.health === 'no-quorum' ? 'NO_QUORUM' : 'TIMEOUT',
+        `${this.write.kind} waits for earlier drafts, which were not committed within timeoutMs; nothing was changed. Retry, or call it in a mutator`,
+      )
+    await waiting
+    if (this.given.atomic !== false && this.given.timeoutMs !== undefined) this.given.timeoutMs = leftMs()
   }
 
   private async atOnce(admitLater: () => void): Promise<void> {
@@ -92,8 +119,10 @@ export class QueryCall {
     const bytesMax = this.space.isGuest ? bytesWanted.guest : bytesWanted.peer
     const waiting: Group[] = []
     let growth: number = batchSize.growth
+    /** The failure of a smaller batch. A later document may give up the value. */
+    let collision: HarmonyError | undefined
     for (let size: number = batchSize.first; ; ) {
-      while (waiting.length < size) {
+      while (waiting.length <= size) {
         const { value } = groups.next()
         if (value === undefined) break
         waiting.push(value)
@@ -101,14 +130,21 @@ export class QueryCall {
       const batch = waiting.slice(0, size)
       if (batch.length === 0) return
       const written = await paced(this.patience, () => this.commit(this.write, batch.flat())).catch(error => {
-        if (batch.length === 1 || !mayPassIfSmaller(error)) throw error
+        if (isHarmonyError(error, 'UNIQUE') && waiting.length > size) collision = error
+        else if (batch.length === 1 || !mayPassIfSmaller(error)) throw error
+        else if (collision !== undefined) throw isHarmonyError(error, 'TOO_LARGE') ? collision : error
       })
+      if (written === undefined && collision !== undefined) {
+        size *= 2
+        continue
+      }
       if (written === undefined) {
         size = batch.length >> 1
         // The limit is near, and only a failure shows where.
         growth = 1.1
         continue
       }
+      collision = undefined
       waiting.splice(0, size)
       this.report(written)
       const factor = Math.min(growth, keysWanted / written.keys, bytesMax / written.bytes)

@@ -19,12 +19,12 @@ import { select, selectInOrder, selectInRounds } from '../../query/select.ts'
 import { type State, stateFor } from '../../query/state.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { takenChange } from '../../schema/operators.ts'
-import { deleteOf, updateOf } from '../edits.ts'
+import { deleteOf, type Edit, updateOf } from '../edits.ts'
 import { ManyWrite } from '../many-write.ts'
 import { assertNoneReferred } from '../references.ts'
 import type { WriteTarget } from '../write.ts'
 import { Selected } from './selected.ts'
-import { doubtedIn, lacksField, strictQuery } from './strict-query.ts'
+import { doubtedIn, ignoresFields, lacksField, strictQuery } from './strict-query.ts'
 
 export interface QueryWrite {
   readonly kind: 'updateMany' | 'deleteMany'
@@ -72,7 +72,9 @@ export async function selectedIn(
   const limit = Math.min(plan.limit, plan.offset + most)
   let matches = 0
   let doubted = doubtedIn(definition, query)
-  const add: Visit = ({ document }) => {
+  const takesUnmigrated = kind === 'deleteMany' && ignoresFields(definition, query)
+  const add: Visit = match => {
+    const document = takesUnmigrated || matches < plan.offset ? match.document : documentIn(match)
     if (doubted.length > 0) doubted = doubted.filter(field => !Object.hasOwn(document, field))
     if (matches++ >= plan.offset) selected.add(encodeId(document[key], key), document)
     return matches < limit
@@ -131,7 +133,10 @@ export async function writeByQuery(
     const match = row.present ? await filter.placed(row) : undefined
     if (match !== undefined && (isSameState || passes(plan, match))) found.push(match.document[definition.key])
   }
-  await writeAll({ access, target: measured, definition }, kind, found, change)
+  const edits = found.map(id =>
+    kind === 'deleteMany' ? deleteOf(definition, id) : updateOf(definition, id, change, access.defaults),
+  )
+  await writeAll({ access, target: measured, definition }, kind, found, edits)
   return { ...written, count: found.length }
 }
 
@@ -140,11 +145,8 @@ export async function writeAll(
   { access, target, definition }: Writing,
   kind: QueryWrite['kind'],
   named: readonly unknown[],
-  change?: unknown,
+  edits: readonly Edit[],
 ): Promise<void> {
-  const edits = named.map(id =>
-    kind === 'deleteMany' ? deleteOf(definition, id) : updateOf(definition, id, change, access.defaults),
-  )
   const ids = new Set(edits.map(({ id }) => keyText(id)))
   const { catalogs } = target
   // A guest may not read between its own documents, so it leaves the check to its host.

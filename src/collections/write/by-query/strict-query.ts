@@ -7,6 +7,7 @@ import { invalid, isArray, shown } from '../../../core-ports/options.ts'
 import { fieldOf, isRecord } from '../../format/values.ts'
 import { copyOfQuery, type GivenQuery } from '../../query/given.ts'
 import { planWithoutCatalog } from '../../query/plan.ts'
+import { boundNames } from '../../query/ranges.ts'
 import { assertFits } from '../../query/value-types.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { fieldsOf } from '../../schema/field-tree.ts'
@@ -22,7 +23,13 @@ export function strictQuery(call: string, definition: Definition, given: unknown
   if (!isRecord(given)) throw invalid(`${call} takes a query, not ${shown(given)}; {} selects all documents`)
   const query = { ...copyOfQuery(given), include: undefined }
   // This also limits the depth of what follows.
-  planWithoutCatalog(definition, query)
+  const { limit } = planWithoutCatalog(definition, query)
+  // With a limit, this is the first round of a loop.
+  for (const part of Number.isFinite(limit) ? [] : (['after', 'offset'] as const))
+    if (part in query && (query[part] ?? null) === null)
+      throw invalid(
+        `${part} is ${query[part]}, so ${call} would select all matches from the first one; skip the call if there is no next page, or pass a limit`,
+      )
   const lacksValue = (at: string, what: string) =>
     invalid(`${at} is ${what}, so ${call} would select the wrong documents; pass a value, or leave it out`)
   const assertDefined = (value: unknown, at: string): void => {
@@ -75,6 +82,15 @@ export function doubtedIn(definition: Definition, { where, orderBy }: GivenQuery
   if (declared.length === 0) return []
   const heads = fieldsIn([where, orderBy]).map(field => (declared.includes(field) ? field : field.split('.')[0]!))
   return heads.filter(head => !declared.includes(head))
+}
+
+/** Whether the query selects everything, or by ids alone. No other field then needs a meaning. */
+export function ignoresFields({ key }: Definition, query: GivenQuery): boolean {
+  const { where, orderBy, index, eq, match, after, offset, limit } = query
+  const isWindow = Boolean(after || offset) || Number.isFinite(limit)
+  const hasRange = (isArray(eq) && eq.length > 0) || match !== undefined || boundNames.some(name => name in query)
+  if (index !== undefined && (hasRange || isWindow)) return false
+  return fieldsIn(isWindow ? [where, orderBy] : where).every(field => field === key)
 }
 
 export const lacksField = (call: string, { name }: Definition, field: string, advice = 'correct it, or declare it') =>
