@@ -36,9 +36,9 @@ export const permanentErrorOf = (live: Pick<Live<unknown>, 'error'> | undefined)
 
 const arrivals = new WeakMap<Promise<unknown>, Promise<unknown>>()
 
-/** As `live.ready`, but it outlasts transient errors. The same promise as long as that is. */
-export function arrivalOf<T>(live: Live<T>): Promise<T> {
-  const { ready } = live
+/** The first result, which outlasts transient errors. Later values do not change the promise. */
+export function arrivalOf<T>(live: Live<T> & { readonly arrival?: Promise<T> }): Promise<T> {
+  const ready = live.arrival ?? live.ready
   if (!arrivals.has(ready)) {
     const arrival = ready.catch(async error => {
       if (!isTransient(error)) throw error

@@ -11,7 +11,10 @@ export interface Live<T> {
   readonly current: T | undefined
   /** What the last run threw. `undefined` after a run that worked. */
   readonly error: unknown
-  /** Resolves with the first result. The same promise each time, unless the result fails. */
+  /**
+   * Resolves with the current result, which includes your drafts so far. It is the same promise
+   * until the result changes or fails, or one of your writes waits to be shown.
+   */
   readonly ready: Promise<T>
   /**
    * Calls your listener immediately and after each change, until you call the returned function.

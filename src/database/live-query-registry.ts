@@ -21,6 +21,11 @@ import type { ReadSource } from './reader.ts'
 export interface LivePage extends Screen {
   /** The result is new, or has been read, or has got or lost a listener. */
   use(result: LiveResult): void
+  /**
+   * Resolves when the results show the own commits and drafts so far. Undefined if they do. It is
+   * the same promise until there is another such write.
+   */
+  untilCurrent(): Promise<unknown> | undefined
   /** Stops keeping the results up to date, and gives them this error. */
   end(error: unknown): void
 }
@@ -47,6 +52,8 @@ export interface Frames {
   onWrite(write: number, version: number): void
   /** The feed has all changes of the writes up to this one. */
   readonly passed: number
+  /** Counts the drafts that have come or gone: all, and those that the page's last frame has. */
+  readonly draftChanges: { readonly made: number; readonly taken: number }
   /** Only for a guest, whose results may lack rows. */
   readonly results:
     | {
@@ -109,6 +116,8 @@ export class LiveQueryRegistry {
   /** Used while the page is being loaded. */
   private readonly early = new Set<LiveResult>()
   private isLoading = false
+  /** As `untilCurrent`, while the page is being loaded. */
+  private untilLoaded: Promise<unknown> | undefined
 
   /** @param inUse Shared by all spaces of a database. It contains this while there are results. */
   constructor(host: Omit<LiveHost, 'drop'>, start: StartLive, inUse: Set<LiveQueryRegistry>) {
@@ -142,7 +151,7 @@ export class LiveQueryRegistry {
   get(id: string, source: LiveSource, first?: () => unknown): LiveResult {
     let result = this.byId.get(id)
     if (result === undefined) {
-      result = new LiveResult(id, source, one => this.use(one))
+      result = new LiveResult(id, source, this)
       const value = this.host.ended() === undefined ? first?.() : undefined
       if (value !== undefined) result.show(value)
     }
@@ -158,7 +167,11 @@ export class LiveQueryRegistry {
     tellListeners(failed, this.host.core.clock)
   }
 
-  private use(result: LiveResult): void {
+  untilCurrent(): Promise<unknown> | undefined {
+    return this.page === undefined ? this.untilLoaded : this.page.untilCurrent()
+  }
+
+  use(result: LiveResult): void {
     if (!this.byId.has(result.id)) this.byId.set(result.id, result)
     const ended = this.host.ended()
     if (isDeletion(ended)) return void result.fail(ended)
@@ -171,6 +184,7 @@ export class LiveQueryRegistry {
     if (!(started instanceof Promise)) return this.begin(started)
     const { core } = this.host
     const loaded = started.then(this.begin, this.giveUp)
+    this.untilLoaded = loaded.then(() => this.page?.untilCurrent())
     // A result may have its first value already, so writes wait for the page.
     core.context.screen = {
       shows: (written, version, untilMs) =>

@@ -70,6 +70,13 @@ export interface LiveTracer {
 /** Empty unless the devtools are mounted. */
 export const tracing: { tracer?: LiveTracer } = {}
 
+/** What a result asks of its registry. */
+interface ResultKeeper {
+  use(result: LiveResult): void
+  /** As in `LivePage`. */
+  untilCurrent(): Promise<unknown> | undefined
+}
+
 export class LiveResult implements Live<unknown> {
   /** Equal for equal queries. */
   readonly id: string
@@ -80,22 +87,61 @@ export class LiveResult implements Live<unknown> {
   overlay: LiveOverlay | undefined
   value: unknown
   error: unknown
-  private readonly use: (result: LiveResult) => void
+  private readonly keeper: ResultKeeper
   private first = new First()
+  /** The promise of the present outcome. Undefined until a caller asks for it. */
+  private latest: Promise<unknown> | undefined
+  /** The promise of the outcome after the own writes that wait to be shown. */
+  private next: { readonly after: Promise<unknown>; readonly promise: Promise<unknown> } | undefined
 
-  constructor(id: string, source: LiveSource, use: (result: LiveResult) => void) {
+  constructor(id: string, source: LiveSource, keeper: ResultKeeper) {
     this.id = id
     this.source = source
-    this.use = use
+    this.keeper = keeper
   }
 
   get current(): unknown {
-    if (this.listeners.size === 0) this.use(this)
+    if (this.listeners.size === 0) this.keeper.use(this)
     return this.value
   }
 
   get ready(): Promise<unknown> {
-    if (this.listeners.size === 0) this.use(this)
+    const { arrival } = this
+    const after = this.keeper.untilCurrent()
+    if (this.first.state === 'rejected' && after === undefined) return arrival
+    if (after === undefined) return this.next?.promise ?? this.outcome()
+    if (this.next?.after === after) return this.next.promise
+    const end = (): void => {
+      if (this.next?.after === after) this.next = undefined
+    }
+    const promise: Promise<unknown> = Promise.all([this.isPending && arrival, after]).then(() => {
+      end()
+      // The result may have been dropped meanwhile.
+      if (this.isPending) return this.ready
+      const outcome = this.outcome()
+      this.latest = promise
+      return outcome
+    })
+    promise.catch(end)
+    this.next = { after, promise }
+    return promise
+  }
+
+  private outcome(): Promise<unknown> {
+    const { value, error } = this
+    if (!this.isReady) return this.first.promise
+    if (this.latest !== undefined) return this.latest
+    // With these fields, React's `use` does not suspend again.
+    this.latest = isLasting(error)
+      ? Promise.reject(error)
+      : Object.assign(Promise.resolve(value), { status: 'fulfilled', value })
+    this.latest.catch(() => {})
+    return this.latest
+  }
+
+  /** The first result. The bindings wait for this, so that a component suspends only once. */
+  get arrival(): Promise<unknown> {
+    if (this.listeners.size === 0) this.keeper.use(this)
     return this.first.promise
   }
 
@@ -105,9 +151,9 @@ export class LiveResult implements Live<unknown> {
     const call = bindContext(() => listener(this.value))
     call() // first, so that a listener that throws is not subscribed
     this.listeners.add(call)
-    this.use(this)
+    this.keeper.use(this)
     return () => {
-      if (this.listeners.delete(call)) this.use(this)
+      if (this.listeners.delete(call)) this.keeper.use(this)
     }
   }
 
@@ -134,9 +180,11 @@ export class LiveResult implements Live<unknown> {
   }
 
   show(value: unknown): void {
+    if (this.first.state === 'rejected') this.first = new First()
+    if (this.isPending) this.latest = this.first.promise
+    else if (!Object.is(value, this.value) || isLasting(this.error)) this.latest = undefined
     this.value = value
     this.error = undefined
-    if (this.first.state === 'rejected') this.first = new First()
     this.first.resolve(value)
   }
 
@@ -145,6 +193,7 @@ export class LiveResult implements Live<unknown> {
     // After a cache miss, the result waits for the platform.
     if (isCacheMiss(error) || isRepeated(this.error, error)) return false
     if (isDenial(error)) this.reset()
+    if (isLasting(error) || isLasting(this.error)) this.latest = undefined
     this.error = error
     this.first.reject(error)
     return true
@@ -178,6 +227,8 @@ export function tellListeners(results: readonly Pick<LiveResult, 'listeners'>[],
     }
   }
 }
+
+const isLasting = (error: unknown): boolean => error !== undefined && !(isHarmonyError(error) && error.retryable)
 
 const isRepeated = (before: unknown, now: unknown): boolean =>
   before instanceof Error && now instanceof Error && before.name === now.name && before.message === now.message

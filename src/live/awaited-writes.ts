@@ -12,6 +12,7 @@ interface AwaitedWrite {
   /** The feed will report it. For others, the page has to ask whether the feed has passed them. */
   readonly isReported: boolean
   readonly untilMs: number
+  readonly shown: Promise<void>
   readonly resolve: () => void
 }
 
@@ -31,6 +32,10 @@ export class AwaitedWrites {
     return this.serial
   }
 
+  get waiting(): readonly Promise<void>[] {
+    return this.writes.map(({ shown }) => shown)
+  }
+
   get areReported(): boolean {
     return this.writes.every(({ isReported }) => isReported)
   }
@@ -43,9 +48,12 @@ export class AwaitedWrites {
   /** @param at The commit's version. */
   add(at: number, isReported: boolean, untilMs: number): Promise<void> {
     this.wakeAt(untilMs)
-    return new Promise(resolve => {
-      this.writes.push({ serial: ++this.serial, at, isReported, untilMs, resolve })
+    let resolve = (): void => {}
+    const shown = new Promise<void>(done => {
+      resolve = done
     })
+    this.writes.push({ serial: ++this.serial, at, isReported, untilMs, shown, resolve })
+    return shown
   }
 
   /** The feed watches something else now, perhaps without their ranges. */

@@ -33,6 +33,7 @@ import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'
 import { FunctionQuery } from './function-query.ts'
 import { Retries } from './retries.ts'
+import { Unshown } from './unshown.ts'
 
 /** How long a result is kept without a listener. */
 const keptMs = 5000
@@ -67,6 +68,7 @@ class Page implements LivePage, FramedPage {
   private shown = 0
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
+  private readonly unshown: Unshown
   private readonly retries: Retries
   /** The feed may have left out commits since the last read. */
   private hasGap = false
@@ -84,6 +86,7 @@ class Page implements LivePage, FramedPage {
     this.host = host
     this.feed = new Feed(host.core)
     this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
+    this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
     if (host.frames !== undefined) host.frames.page = this
     if (host.core.overlay === undefined) return
@@ -105,6 +108,10 @@ class Page implements LivePage, FramedPage {
     this.queries.set(result, query)
     this.groups.add(query.group)
     this.readSoon([query])
+  }
+
+  untilCurrent(): Promise<unknown> | undefined {
+    return this.queries.size === 0 || this.host.ended() !== undefined ? undefined : this.unshown.wait()
   }
 
   restart(): void {
@@ -180,6 +187,7 @@ class Page implements LivePage, FramedPage {
       } catch (error) {
         this.feed.close()
         this.renew()
+        this.unshown.release()
         if (error instanceof HalfReplaced) {
           await this.awaitImport()
           continue
@@ -193,6 +201,7 @@ class Page implements LivePage, FramedPage {
     }
     this.feed.close()
     this.writes.shown(Number.POSITIVE_INFINITY)
+    this.unshown.release()
     this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
     this.isWorking = false
   }
@@ -402,6 +411,7 @@ class Page implements LivePage, FramedPage {
     this.changed.clear()
     this.shown = this.version
     this.host.frames?.onShow()
+    if (!results?.isAnyShownLoading) this.unshown.onShown()
     const hasRetired = !results?.isAnyShownLoading && this.host.core.overlay?.retire()
     this.tell(shown.map(({ result }) => result))
     if (hasRetired) this.tellViews()

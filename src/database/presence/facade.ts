@@ -45,7 +45,11 @@ export class PresenceFacade implements Presence {
     this.own = {
       core,
       id: core.asGuest?.().id ?? newId(core, random),
-      result: new LiveResult('presence', { read: () => undefined }, () => this.start()),
+      result: new LiveResult(
+        'presence',
+        { read: () => undefined },
+        { use: () => this.start(), untilCurrent: () => undefined },
+      ),
       listeners: new Set(),
       state: new Uint8Array(0),
       unsent: [],

@@ -28,12 +28,15 @@ import {
 } from './machine.ts'
 import type { OptimisticEdits } from './optimistic-edits.ts'
 import { type Ground, groundOf, Preview, type PreviewHost } from './preview.ts'
+import { Slices } from './slices.ts'
 import { valueAt } from './trace.ts'
 
 export interface PreviewFrame extends Frame<Call> {
   readonly preview: Preview
   /** The newest optimistic edit that it contains. */
   readonly sequence: number
+  /** As `Frames.draftChanges`. */
+  readonly draftChanges: number
 }
 
 type EffectOf<T> = Effect<Call> & { readonly type: T }
@@ -42,6 +45,7 @@ export type PageEffect = EffectOf<'cleared' | 'outdated' | 'publish' | 'grant' |
 /** The side of the live results (`screen.ts`). */
 export interface PageSide {
   readonly overlay: OptimisticEdits
+  readonly draftChanges: { made: number }
   /** Undefined unless this is a guest with a base. */
   readonly results: GuestResults | undefined
   perform(effect: PageEffect): void
@@ -61,6 +65,9 @@ export class Driver {
   private readonly inputs: Input<Call, PreviewFrame>[] = []
   /** The drafts of one microtask are one input, and so one frame. */
   private changed: { readonly changes: Map<Call, DraftChange>; isUrgent: boolean } | undefined
+  /** How many of `PageSide.draftChanges` the machine has heard of. */
+  private heard = 0
+  private readonly slices: Slices
   private cursor: Cursor | undefined
   private readonly loaders = new Map<CoreSnapshot, Loader>()
   /** The preview that was made last. The next one builds on it. */
@@ -72,6 +79,7 @@ export class Driver {
     this.core = core
     this.host = host
     this.page = page
+    this.slices = new Slices(core.clock)
     const watermark = host.watermark.range
     const options = { watermark, bytesMax: knownBytesMax, rangesMax: core.liveRangesMax ?? 100, layoutOf }
     this.state = initial(this.origin, watermark, () => new KnownRows(options))
@@ -119,6 +127,7 @@ export class Driver {
     this.changed ??= { changes: new Map(), isUrgent }
     this.changed.changes.set(call, typeof change === 'number' ? this.leavesAt(change) : change)
     this.changed.isUrgent ||= isUrgent
+    if (change === 'gone' || (change === 'waiting' && isUrgent)) this.page.draftChanges.made++
   }
 
   /**
@@ -152,6 +161,7 @@ export class Driver {
   }
 
   private handle(input: Input<Call, PreviewFrame>): void {
+    if (input.type === 'drafts') this.heard = this.page.draftChanges.made
     for (const effect of step(this.state, input)) this.perform(effect)
   }
 
@@ -273,16 +283,19 @@ export class Driver {
     const { clock } = this.core
     const { base, frame: former } = this.state
     const { sequence } = this.page.overlay
+    const draftChanges = this.heard
     const startMs = clock.now()
     const ground = this.groundOf(base)
     // No result has rows before the watermark is known.
     const isMarked = base.known === undefined || base.known.get(this.state.watermark.from!) !== undefined
-    const preview = await this.preview(ground, isMarked ? drafts : [])
+    const preview = await this.preview(ground, isMarked ? drafts : [], this.slices.begin(this.state, drafts))
+    const { calls, ranges, isPartial } = preview
+    this.slices.end(calls)
     const tookMs = clock.now() - startMs
     const { writes } = preview.state
     const changes = await difference(former?.value.preview.state.writes, writes, ground, base.known)
     const isBlocked = isMarked ? preview.isBlocked : drafts.length > 0
-    const frame = { drafts: preview.calls, writes, reads: preview.ranges, isBlocked, preview, sequence }
+    const frame = { drafts: calls, writes, reads: ranges, isBlocked, isPartial, preview, sequence, draftChanges }
     return { type: 'ran', frame, changes, tookMs }
   }
 
@@ -306,10 +319,14 @@ export class Driver {
     }
   }
 
-  private async preview(ground: Ground, drafts: readonly Call[]): Promise<Preview> {
+  private async preview(
+    ground: Ground,
+    drafts: readonly Call[],
+    endsBefore?: (next: Call) => boolean,
+  ): Promise<Preview> {
     // The next user of an open database must not see what the outbox's owner has drafted.
     const shown = this.host.elsewhere?.isOwner?.() === false ? [] : drafts
-    const preview = await Preview.of(ground, shown, this.host, this.latest)
+    const preview = await Preview.of(ground, shown, { ...this.host, endsBefore }, this.latest)
     this.latest = preview
     return preview
   }

@@ -8,7 +8,8 @@
  * more. For both, the outbox's watermark is a row of the base, and the feed changes it in the same
  * commit as a draft's own rows. A run (`preview.ts`) reads that row, and skips the drafts up to it.
  *
- * SCREEN1  A frame is the base, plus the applied drafts above its watermark, in order.
+ * SCREEN1  A frame is the base, plus the applied drafts above its watermark, in order. While a
+ *          write waits to be shown, it may end before drafts that no frame has had.
  * SCREEN2  Rows, version and watermark advance together, and never while they are read. The known
  *          rows are confirmed rows of that version.
  * SCREEN3  A committed draft leaves only when the base contains it.
@@ -72,6 +73,8 @@ export interface Frame<D> {
   readonly reads: RangeSet
   /** A draft has asked for rows that are not known. */
   readonly isBlocked: boolean
+  /** The run has ended before its last drafts (`slices.ts`). */
+  readonly isPartial?: boolean
 }
 
 export interface Pinned {
@@ -420,6 +423,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
     assert(isSubsequence(frame.drafts, run.drafts), 'SCREEN1: a frame has drafts of its run, in their order')
     this.publish([...this.visible(run.commits), { version: state.base.version!, resync: false, ops: changes }])
     state.frame = { value: frame, ticket: run.ticket }
+    if (frame.isPartial) this.rerun('now')
     state.run = tookMs > quickMs ? { type: 'resting', ticket: this.timer(tookMs * restFactor) } : { type: 'idle' }
     this.noteUse()
   }
@@ -520,6 +524,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
 
   /**
    * The page reads a frame that has all drafts, and on a peer all commits, from before it asked.
+   * A partial frame will do, because a write waits for the page.
    */
   private grant(): void {
     const { state } = this

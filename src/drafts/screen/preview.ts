@@ -38,6 +38,8 @@ export interface PreviewHost extends RecordingHost {
   argumentOf(call: Call): unknown
   /** Is awaited before a draft runs on this state. */
   readonly before?: (call: Call, state: DraftedState) => Promise<void>
+  /** Whether the preview leaves out this draft and all later ones. */
+  readonly endsBefore?: ((next: Call) => boolean) | undefined
   /** Stores the defaults that a run has drawn. Never rejects. */
   saveDefaults(call: Call): Promise<void>
   /** `Draft.wouldBeRefused` of some drafts has changed. */
@@ -92,6 +94,7 @@ export class Preview {
   ranges = new RangeSet([])
   /** The drafts of a guest that lack rows which its host may have. */
   readonly lacking: Call[] = []
+  isPartial = false
   private readonly base: Ground['identity']
   private readonly steps: Step[] = []
   /** Says which drafts are part of that state. Undefined: it was not read. */
@@ -201,6 +204,8 @@ export class Preview {
     )
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
+      this.isPartial = host.endsBefore?.(call) === true
+      if (this.isPartial) return
       if (host.before !== undefined) await host.before(call, this.state)
       const step = known.get(call)
       const trace = step && (await this.state.repeat(step.trace))

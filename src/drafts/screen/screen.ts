@@ -57,6 +57,7 @@ export class Screen implements Data, Frames, PageSide {
   readonly isOfPeer: boolean
   page: FramedPage | undefined
   passed = 0
+  readonly draftChanges = { made: 0, taken: 0 }
   results: GuestResults | undefined
   private readonly core: Backend
   private readonly driver: Driver
@@ -280,7 +281,9 @@ export class Screen implements Data, Frames, PageSide {
     this.commits = []
     if (frame === undefined) return commits
     this.shown = frame.preview
+    if (frame.isPartial) return commits
     this.overlay.previewed = frame.sequence
+    this.draftChanges.taken = frame.draftChanges
     return commits
   }
 

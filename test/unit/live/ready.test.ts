@@ -1,0 +1,88 @@
+/** `ready` is current, and a committed draft is visible before a long queue has run. */
+import { expect, it } from 'vitest'
+import { z } from 'zod'
+import { arrivalOf } from '../../../integrations/bindings/live-value.ts'
+import { collection } from '../../../src/collections/define.ts'
+import { offlineDevice } from '../drafts/device.ts'
+
+async function opened() {
+  const start = await offlineDevice(
+    { rows: collection({ schema: z.object({ id: z.number() }), key: 'id' }) },
+    {
+      async addSlowly(tx, id: number) {
+        await new Promise(resolve => setTimeout(resolve, 300))
+        await tx.collections.rows.put({ id })
+      },
+    },
+  )
+  const { db, connect } = await start()
+  return { db, connect, rows: db.collections.rows }
+}
+
+it('is the same promise until the value changes, while hooks keep the first one', async () => {
+  const { db, rows } = await opened()
+  const count = rows.liveCount()
+  const [first, ofHooks] = [count.ready, arrivalOf(count)]
+  expect(await first).toBe(0)
+  await db.put('other', 1)
+  expect(count.ready).toBe(first)
+  await rows.put({ id: 1 })
+  const second = rows.liveCount().ready
+  expect(await second).toBe(1)
+  expect(count.ready).toBe(second)
+  expect(arrivalOf(count)).toBe(ofHooks)
+})
+
+it('has each draft that was made or withdrawn before', async () => {
+  const { db, connect, rows } = await opened()
+  const results = [rows.liveCount(), db.live(['count'], state => state.collections.rows.count())]
+  for (const id of [1, 2, 3]) {
+    db.draft.rows.insert({ id })
+    const promises = results.map(({ ready }) => ready)
+    expect(results[0]!.ready).toBe(promises[0])
+    expect(await Promise.all(promises)).toEqual([id, id])
+    expect(results[0]!.ready).toBe(promises[0])
+  }
+  const last = db.draft.rows.insert({ id: 4 })
+  expect(await rows.liveCount().ready).toBe(4)
+  await last.kept
+  const withdrawing = last.withdraw()
+  await rows.count()
+  connect()
+  await withdrawing
+  expect(await rows.liveCount().ready).toBe(3)
+})
+
+it('rejects while its function fails, as that of a new result does', async () => {
+  const { db } = await opened()
+  const parsed = db.live(['parsed'], async state => JSON.parse((await state.get<string>('text')) ?? '0'))
+  expect(await parsed.ready).toBe(0)
+  await db.put('text', '{')
+  await expect(parsed.ready).rejects.toThrow(SyntaxError)
+  await db.put('text', '0')
+  expect(await parsed.ready).toBe(0)
+})
+
+it('settles if the database closes before a draft is shown', async () => {
+  const { db, rows } = await opened()
+  const count = rows.liveCount()
+  await count.ready
+  db.mutate.addSlowly(1)
+  expect(await Promise.all([count.ready, db.close()])).toEqual([expect.any(Number), undefined])
+})
+
+it('shows a commit before the rest of a long queue, and never steps back', async () => {
+  const { db, rows } = await opened()
+  const count = db.live(['count'], state => state.collections.rows.count())
+  await rows.put({ id: 0 })
+  await count.ready
+  const seen: number[] = []
+  count.subscribe(value => seen.push(value!))
+  for (let id = 1; id <= 8; id++) db.mutate.addSlowly(id)
+  const { ready } = count
+  await rows.put({ id: 9 })
+  expect(count.current).toBeGreaterThan(1)
+  expect(count.current).toBeLessThan(10)
+  expect(await ready).toBe(10)
+  expect(seen).toEqual([...seen].sort((a, b) => a - b))
+})
