@@ -26,7 +26,7 @@ type App = Database<typeof collections>
 const mine = { index: 'byUser', eq: ['ada'] } as const
 
 describe.each(['guest', 'member'] as const)('a %s', access => {
-  async function start(count: number, limits: Partial<GuestLimits> = {}) {
+  async function start(count: number, limits: Partial<GuestLimits> = {}, readsAll = false) {
     const allow: WriteRule['allow'] = (_, { before }) => {
       const { by, text } = schema.parse(before)
       return (by === 'ada' && text !== 'locked') || 'not yours'
@@ -35,7 +35,7 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
       version: 1,
       collections,
       access: () => access,
-      read: () => ({ notes: { byUser: ['ada'] } }),
+      read: () => ({ notes: readsAll || { byUser: ['ada'] } }),
       write: { notes: { collection: 'notes', allow } },
       [`${access}s`]: { limits },
     }
@@ -43,7 +43,8 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
     onTestFinished(() => host.close())
     const all = (host.db as unknown as App).collections.notes
     await all.insertMany(Array.from({ length: count + 1 }, (_, id) => ({ id, by: id === count ? 'bob' : 'ada' })))
-    return { all, notes: ((await host.as('app:ada')) as unknown as App).collections.notes }
+    const db = (await host.as('app:ada')) as unknown as App
+    return { all, db, notes: db.collections.notes }
   }
 
   test.each([true, false])('changes no document that its rules close (atomic: %s)', async atomic => {
@@ -64,6 +65,16 @@ describe.each(['guest', 'member'] as const)('a %s', access => {
     await expect(notes.deleteMany(mine)).rejects.toMatchObject({ code: 'REFERENCED' })
     await all.delete(5)
     expect([await notes.deleteMany(mine), await all.count()]).toEqual([{ count: 5 }, 0])
+  })
+
+  test('selects what ready gives, after a draft on a document that it has not loaded', async () => {
+    const { db, notes } = await start(3, {}, true)
+    const query = { index: 'place', gte: 0 } as const
+    expect(await notes.liveCount(query).ready).toBe(0)
+    db.draft.notes.update(1, { place: 1 })
+    expect(await notes.liveCount(query).ready).toBe(1)
+    db.draft.notes.update(2, { place: 2 })
+    expect(await notes.deleteMany(query)).toEqual({ count: 2 })
   })
 
   test('shifts and swaps unique values, unless another user has one of them', async () => {

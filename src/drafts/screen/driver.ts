@@ -37,6 +37,8 @@ export interface PreviewFrame extends Frame<Call> {
   readonly sequence: number
   /** As `Frames.draftChanges`. */
   readonly draftChanges: number
+  /** A guest's drafts that it cannot show before their rows have come from the host. */
+  readonly loading: readonly Call[]
 }
 
 type EffectOf<T> = Effect<Call> & { readonly type: T }
@@ -154,6 +156,7 @@ export class Driver {
       for (const input of inputs) {
         this.handle(input)
         if (input.type !== 'rows') this.renewWant()
+        this.renewLoaded()
       }
     } finally {
       inputs.length = 0
@@ -172,6 +175,16 @@ export class Driver {
     const want = this.want
     if (want?.seen !== state.want?.seen || want?.isShown !== state.want?.isShown) this.handle({ type: 'want', want })
   }
+
+  /** `ready` waits for a frame without loading drafts, also if their load has brought no rows. */
+  private renewLoaded(): void {
+    const { frame, run, rerun } = this.state
+    if (!frame?.value.loading.length || run.type === 'running' || rerun !== 'no') return
+    if (!frame.value.loading.some(this.mayLoad)) this.handle({ type: 'drafts', changes: new Map(), isUrgent: false })
+  }
+
+  private readonly mayLoad = (call: Call): boolean =>
+    this.state.origin.guest?.connection !== undefined && this.loads.get(call) !== 'done'
 
   /** Each draft asks for one load, and does not prolong a snapshot that commits wait for. */
   private get want(): Want | undefined {
@@ -284,6 +297,7 @@ export class Driver {
     const { base, frame: former } = this.state
     const { sequence } = this.page.overlay
     const draftChanges = this.heard
+    const unloaded = new Set(drafts.filter(this.mayLoad))
     const startMs = clock.now()
     const ground = this.groundOf(base)
     // No result has rows before the watermark is known.
@@ -296,7 +310,8 @@ export class Driver {
     const changes = await difference(former?.value.preview.state.writes, writes, ground, base.known)
     const isBlocked = isMarked ? preview.isBlocked : drafts.length > 0
     const frame = { drafts: calls, writes, reads: ranges, isBlocked, isPartial, preview, sequence, draftChanges }
-    return { type: 'ran', frame, changes, tookMs }
+    const loading = preview.lacking.filter(call => unloaded.has(call))
+    return { type: 'ran', frame: { ...frame, loading }, changes, tookMs }
   }
 
   private async load({ ticket, drafts, scope, seen }: EffectOf<'load'>): Promise<Answer<PreviewFrame>> {

@@ -283,7 +283,7 @@ export class Screen implements Data, Frames, PageSide {
     this.shown = frame.preview
     if (frame.isPartial) return commits
     this.overlay.previewed = frame.sequence
-    this.draftChanges.taken = frame.draftChanges
+    if (frame.loading.length === 0) this.draftChanges.taken = frame.draftChanges
     return commits
   }
 
