@@ -137,6 +137,28 @@ export type DefineCollection = <
 /** The documents of a definition: `type Todo = Document<typeof todos>`. */
 export type Document<D> = D extends CollectionDefinition<infer T> ? T : never
 
+/**
+ * A collection without references gets `plain`. With an overload, TypeScript cannot infer the type
+ * of a page in a loop that passes the page's cursor back.
+ */
+interface PageCalls<T, Q, Options, Refs> {
+  /** Returns one page, with related documents in the place of the ids that you `include`. */
+  page<const I extends Include<Refs>>(
+    query: Q & { filter?: (document: T) => boolean } & Including<Refs, I>,
+    options?: Options,
+  ): Promise<{ documents: Included<T, Refs, I>[]; cursor: string | null }>
+  /** Returns one page of documents, and a cursor for the next one, or `null` after the last. */
+  page(
+    query?: Q & { filter?: (document: T) => boolean },
+    options?: Options,
+  ): Promise<{ documents: T[]; cursor: string | null }>
+  /** Returns one page of documents, and a cursor for the next one, or `null` after the last. */
+  plain(
+    query?: Q & { filter?: (document: T) => boolean; include?: Readonly<Record<string, never>> },
+    options?: Options,
+  ): Promise<{ documents: T[]; cursor: string | null }>
+}
+
 /** The calls that read the documents of a collection. */
 export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoNames> {
   /**
@@ -189,11 +211,6 @@ export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoName
    * ```
    */
   find(query?: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<T[]>
-  /** Returns one page, with related documents in the place of the ids that you `include`. */
-  page<const I extends Include<Refs>>(
-    query: Q & { filter?: (document: T) => boolean } & Including<Refs, I>,
-    options?: Options,
-  ): Promise<{ documents: Included<T, Refs, I>[]; cursor: string | null }>
   /**
    * Returns one page of documents, and a cursor for the next one. The cursor is safe in a URL, and
    * is `null` after the last page.
@@ -205,10 +222,7 @@ export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoName
    * console.log(second.documents[0]?.title) // Buy milk
    * ```
    */
-  page(
-    query?: Q & { filter?: (document: T) => boolean },
-    options?: Options,
-  ): Promise<{ documents: T[]; cursor: string | null }>
+  page: PageCalls<T, Q, Options, Refs>[unknown extends T ? 'page' : keyof Refs extends never ? 'plain' : 'page']
   /** Tells which index a query would use now, and whether it would sort documents in memory. */
   explain(
     query?: Q & { filter?: (document: T) => boolean; include?: Include<Refs> },

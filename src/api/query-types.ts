@@ -103,12 +103,14 @@ export interface Operators<V> {
   startsWith?: ([Extract<V, string>] extends [never] ? never : string) | undefined
 }
 /** An object has no order, so a condition can only ask whether it is missing. */
-type Compared<V> = unknown extends V ? Indexable : Extract<Element<V>, Indexable>
+type Compared<V> = unknown extends V ? Indexable : Extract<Member<V>, Indexable>
+/** Unlike an index, a condition also looks into a Set. */
+type Member<V> = V extends ReadonlySet<infer E> ? E : Element<V>
 type Test<V> = V | null | undefined | (Operators<V> & { not?: V | null | undefined | Operators<V> })
 
 /** What a path can lead into. */
 type Nested<V> = Exclude<
-  Element<V>,
+  Member<V>,
   | Indexable
   | ReadonlyMap<unknown, unknown>
   | ReadonlySet<unknown>

@@ -13,7 +13,7 @@ import { isRecord } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { hasDirection } from './hints.ts'
-import { type Condition, valuesOf } from './where.ts'
+import { type Condition, stepsOf, valuesOf } from './where.ts'
 
 const columnsMax = 16
 
@@ -101,11 +101,22 @@ export function columnsOf(definition: Definition, orderBy: unknown): readonly Co
         const advice = isRecord(direction) ? '; a nested field has a name with a dot' : ''
         throw invalid(`orderBy.${field} must be 'asc' or 'desc', not ${shown(direction)}${advice}`)
       }
-      if (hasDirection(field) && fieldsOf(definition).insteadOf(field) !== undefined)
-        throw invalid(`there is no field ${shown(field)}; for a direction, write orderBy: { due: 'desc' }`)
+      checkSorted(definition, field)
       if (columns.push({ field, isDescending: direction === 'desc' }) > columnsMax)
         throw new HarmonyError('TOO_LARGE', `orderBy has more than ${columnsMax} fields, which is the limit`)
     }
   }
   return columns
+}
+
+/** Other releases of the app may store a field that this schema lacks, so that is no error. */
+function checkSorted(definition: Definition, field: string): void {
+  stepsOf(field)
+  const fields = fieldsOf(definition)
+  if (fields.typesOf(field).length > 0 || fields.insteadOf(field) === undefined) return
+  if (hasDirection(field))
+    throw invalid(`there is no field ${shown(field)}; for a direction, write orderBy: { due: 'desc' }`)
+  definition.warn?.(
+    `orderBy has the field ${shown(field)}, which the schema of "${definition.name}" lacks; check the name`,
+  )
 }

@@ -36,7 +36,7 @@ import { type Include, includesOf, withIds } from './include.ts'
 import { columnsOf, Order, type Position } from './order.ts'
 import { type Avoided, type Choice, namedChoice, namesRanges, orderedFrom, plannedChoice } from './planner.ts'
 import { earlier, later, type QueryRange, type Selection } from './ranges.ts'
-import { assertLastFits } from './value-types.ts'
+import { assertQueryFits } from './value-types.ts'
 import { allOf, type Condition, conditionsOf } from './where.ts'
 
 interface PlanOptions {
@@ -117,6 +117,8 @@ export class QueryPlan {
     this.filter = filter as QueryPlan['filter']
 
     const cursor = options.cursor ?? this.cursorIn(after)
+    const lastDocument = typeof after === 'object' ? documentOfLast(definition, after) : undefined
+    assertQueryFits(definition, query, this.named?.declared?.on, order, lastDocument)
     const choice = this.named ?? plannedChoice(planning)
     const { ranges, condition, terms = [], branches } = choice.selection
     const ordered = cursor === undefined ? choice.ordered : orderedFrom(choice.ordered, cursor.position)
@@ -277,8 +279,6 @@ export class QueryPlan {
     if (after === undefined || order === undefined) return undefined
     const document = documentOfLast(definition, after)
     encodeId(document[definition.key], `after.${definition.key}`)
-    const fields = order.columns.map(({ field }) => field)
-    assertLastFits(definition, fields, document)
     return { branch: 0, position: order.positionOf(document) }
   }
 
@@ -311,7 +311,6 @@ export class QueryPlan {
     const { name, key } = definition
     const document = documentOfLast(definition, after)
     const id = encodeId(document[key], `after.${key}`)
-    assertLastFits(definition, this.index?.on ?? [], document)
     const last = this.firstPlace(this.keysOf(document, id), id)
     if (last !== undefined) return last
     throw invalid(`after must be a document of "${name}" that the same query has returned`)

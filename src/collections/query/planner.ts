@@ -21,7 +21,6 @@ import { type Access, accessOf, declaredIndex } from './access.ts'
 import type { GivenQuery } from './given.ts'
 import { hasSurrogates, type Order, type Position } from './order.ts'
 import { boundNames, type GivenRanges, guestRangesMax, rangesMax, type Selection, selectionOf } from './ranges.ts'
-import { assertBoundsFit } from './value-types.ts'
 
 /** Each range costs a guest a request. One that may read everything has a choice. */
 const optionalRangesMax = 8
@@ -79,7 +78,6 @@ export function namedChoice(planning: Planning, branch: Selection | undefined): 
   const { index, source } = accessOf(definition, collection, declared)
   const most = definition.isOfGuest ? guestRangesMax : undefined
   const selection = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
-  assertBoundsFit(definition, declared?.on, query)
   const isUsable = order !== undefined && source !== 'collection' && !(index && avoids?.(index))
   const ordered = isUsable ? orderedIn(planning, index, query) : undefined
   return { declared, index, source, selection, decided: [], ordered, check: ordered && checkOf(planning, index, query) }

@@ -1,14 +1,17 @@
 /**
- * Refuses a bound, or an `after`, with a type that its field cannot have. Types have an order, too,
- * so a Date that JSON has made text would select all documents, or none.
+ * The check of all queries against the schema: bounds and `after` have to fit their fields. A Date
+ * that JSON has made text would select all documents, or none.
  */
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf } from '../format/values.ts'
+import { fieldOf, isRecord, valueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { typeOf, type ValueType } from '../schema/field-types.ts'
+import type { GivenQuery } from './given.ts'
+import type { Order } from './order.ts'
 import { boundNames, type GivenRanges } from './ranges.ts'
+import { stepsOf, valuesOf } from './where.ts'
 
 const titles: Readonly<Record<ValueType, string>> = {
   string: 'a string',
@@ -19,25 +22,52 @@ const titles: Readonly<Record<ValueType, string>> = {
   object: 'an object',
 }
 
-/** @param columns Of the index. @throws VALIDATION */
-export function assertBoundsFit(
+/**
+ * @param query Its `where` is well-formed.
+ * @param columns Of the index that it names.
+ * @param last The document in `after`.
+ * @throws VALIDATION
+ */
+export function assertQueryFits(
   definition: Definition,
+  query: GivenQuery,
   columns: readonly string[] | undefined,
-  query: GivenRanges,
+  order: Order | undefined,
+  last: Fields | undefined,
 ): void {
-  // As with `eq` and `get`, it is right to find nothing for one value of another type.
-  if (query.gte !== undefined && query.gte === query.lte) return
-  const field = columns?.[isArray(query.eq) ? query.eq.length : 0] ?? definition.key
-  for (const name of boundNames) assertFits(definition, field, query[name], name)
+  const { key } = definition
+  assertBoundsFit(definition, columns?.[isArray(query.eq) ? query.eq.length : 0] ?? key, query, '')
+  if (query.where !== undefined) assertWhereFits(definition, query.where as Fields, 'where')
+  if (last === undefined) return
+  for (const field of order?.columns.map(({ field }) => field) ?? [...(columns ?? []), key])
+    assertLastFits(definition, field, last)
 }
 
-/** @throws VALIDATION */
-export function assertLastFits(definition: Definition, columns: readonly string[], last: Fields): void {
-  for (const field of [...columns, definition.key]) {
-    const value = fieldOf(last, field)
-    for (const one of isArray(value) ? value : [value])
-      if (!isArray(one)) assertFits(definition, field, one, `after.${field}`)
+function assertWhereFits(definition: Definition, where: Fields, at: string): void {
+  for (const [field, test] of Object.entries(where)) {
+    if (isArray(test))
+      for (const [i, one] of test.entries()) assertWhereFits(definition, one as Fields, `${at}.or[${i}]`)
+    if (!isRecord(test)) continue
+    assertBoundsFit(definition, field, test, `${at}.${field}.`)
+    if (isRecord(test['not'])) assertBoundsFit(definition, field, test['not'], `${at}.${field}.not.`)
   }
+}
+
+function assertBoundsFit(definition: Definition, field: string, bounds: GivenRanges, at: string): void {
+  // This is the query of `liveOne`. Like `get`, it finds nothing for an id of another type.
+  if (field === definition.key && bounds.gte !== undefined && bounds.gte === bounds.lte) return
+  for (const name of boundNames) assertFits(definition, field, bounds[name], at + name)
+}
+
+function assertLastFits(definition: Definition, field: string, last: Fields): void {
+  const value = fieldOf(last, field) ?? valueAt(last, stepsOf(field)) ?? null
+  // A missing id has an error of its own.
+  if (value === null && field !== definition.key && fieldsOf(definition).isRequired(field))
+    throw invalid(
+      `after.${field} is missing, but the query sorts by it, and "${definition.name}" requires it; pass the whole last document, or the cursor from page`,
+    )
+  const isSingle = value !== null && !isArray(value) && !(value instanceof Set)
+  for (const one of isSingle ? [value] : valuesOf(field)(last)) assertFits(definition, field, one, `after.${field}`)
 }
 
 /** @throws VALIDATION */

@@ -3,12 +3,14 @@
  * the query was made. So it needs no rights of its own, and equal conditions have an equal text.
  *
  * Values compare as in an index: a Date as its time, text by code points, a list by each element.
+ * A Set counts as a list.
  */
 
 import { compareBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { typedArrayName } from '../../core-ports/encoding/intrinsics.ts'
+import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { type Fields, timeOf } from '../format/layout.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
@@ -60,9 +62,10 @@ export function conditionsOf(where: unknown = {}, at = 'where'): readonly (Condi
 function fieldConditionOf(name: string, given: unknown, at: string): Condition | undefined {
   const ours = isArray(given) ? ourCombinator(name) : undefined
   if (ours !== undefined) throw invalid(`${at} has the unknown operator ${shown(name)}; write ${ours}`)
+  const valuesIn = valuesOf(name)
   const field = fieldTestOf(given, `${at}.${name}`, true)
   if (field === undefined) return undefined
-  const [{ test }, valuesIn] = [field, valuesOf(name)]
+  const { test } = field
   return { test: document => test(valuesIn(document)), text: `${JSON.stringify(name)}${field.text}` }
 }
 
@@ -99,9 +102,17 @@ const choicesIn = (test: unknown): number => Number(fieldOf(fieldOf(test, 'anyOf
 const orTooLarge = (what: string, advice: string): HarmonyError =>
   new HarmonyError('TOO_LARGE', `where.or ${what}, which is the limit; ${advice}`)
 
+/** @throws TOO_LARGE if no document can be so deep. */
+export function stepsOf(name: string): readonly string[] {
+  const steps = name.split('.', valueDepthMax + 1)
+  if (steps.length <= valueDepthMax) return steps
+  const message = `the path ${shown(name)} has more than ${valueDepthMax} parts, which is the limit; name a field of the documents`
+  throw new HarmonyError('TOO_LARGE', message)
+}
+
 /** Reads the values of a field, or of a path. There is always at least one. */
 export function valuesOf(name: string): (document: Fields) => readonly Found[] {
-  const [own, path] = [[name], name.split('.')]
+  const [own, path] = [[name], stepsOf(name)]
   // A field may have a dot in its own name.
   return document => valuesAt(document, Object.hasOwn(document, name) ? own : path)
 }
@@ -197,6 +208,7 @@ function textOf(atom: Atom): string {
 /** Never empty: an empty list counts as a missing value. */
 function valuesAt(value: unknown, path: readonly string[], depth = 0): readonly Found[] {
   if (isArray(value)) return value.length === 0 ? [null] : Array.from(value, one => valuesAt(one, path, depth)).flat()
+  if (value instanceof Set) return valuesAt([...value], path, depth)
   const step = path[depth]
   return step === undefined ? [atomOf(value)] : valuesAt(fieldOf(value, step), path, depth + 1)
 }

@@ -5,7 +5,7 @@
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { fieldOf, isSame, type Path } from '../format/values.ts'
-import { isReadable, type Shape, type Side, shapesOf, type ValueType } from './field-types.ts'
+import { isReadable, mayLack, type Shape, type Side, shapesOf, type ValueType } from './field-types.ts'
 import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
@@ -147,7 +147,7 @@ class FieldTree {
     return shapes.length > 0 && shapes.every(({ type }) => type === 'transform')
   }
 
-  /** What a top-level field can be in the output. Empty if that is not known. */
+  /** What a field or dotted path can be in the output. Empty if that is not known. */
   typesOf(field: string): readonly ValueType[] {
     return this.described(field).filter(type => type !== 'list') as ValueType[]
   }
@@ -158,10 +158,32 @@ class FieldTree {
     return types.length > 0 && !types.includes('list') && !types.includes('object')
   }
 
+  /** Whether each variant is known to demand a value for this field or dotted path. */
+  isRequired(field: string): boolean {
+    const place = this.placeNamed(field)
+    return [this.along('input', place), this.along('output', place)].every(
+      levels =>
+        !levels.flat().some(isUnknown) &&
+        place.every((step, i) => levels[i]!.every(one => isObject(one) && declares(one, step) && !mayLack(one, step))),
+    )
+  }
+
+  /** A field may have a dot in its own name. */
+  private placeNamed(field: string): Place {
+    return this.shapes('output', [this.schema]).some(one => declares(one, field)) ? [field] : field.split('.')
+  }
+
   private described(field: string): readonly Shape['type'][] {
     if (!this.types.has(field)) {
-      const levels = this.along('output', [field])
-      this.types.set(field, levels.flat().some(isUnknown) ? [] : [...new Set(levels[1]!.map(({ type }) => type))])
+      // A path may have the keys of a record, so paths have no bound.
+      if (this.types.size === fieldsMax) this.types.clear()
+      const place = this.placeNamed(field)
+      const levels = this.along('output', place)
+      const isOpen = place.some((step, i) =>
+        levels[i]!.some(one => one.others === 'takes' && !one.rest && !declares(one, step)),
+      )
+      const shapes = isOpen || levels.flat().some(isUnknown) ? [] : levels.at(-1)!
+      this.types.set(field, [...new Set(shapes.map(({ type }) => type))])
     }
     return this.types.get(field)!
   }

@@ -24,6 +24,8 @@ export interface Shape {
   readonly literal?: unknown
   /** The schemas of an object's fields, or of a tuple's positions. */
   readonly fields?: Fields
+  /** ArkType marks these fields in the object, and not in their own schemas. */
+  readonly optional?: readonly unknown[] | undefined
   /** The schema of a list's elements, or of a map's values. */
   readonly rest?: unknown
   /** What an object does with other names. Undefined if it refuses or merely passes them. */
@@ -46,8 +48,8 @@ const named = new Map<string, Shape[]>([
 const byName = (name: unknown): Shape[] => named.get(`${name}`.toLowerCase()) ?? [anything]
 const byValues = (values: unknown): Shape[] =>
   Object.values(values as Fields).flatMap(literal => (typeOf(literal) ? { type: typeOf(literal)!, literal } : []))
-const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown): Shape[] => [
-  { type: 'object', fields: fields as Fields, others, rest },
+const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown, optional?: Shape['optional']): Shape[] => [
+  { type: 'object', fields: fields as Fields, others, rest, optional },
 ]
 
 /** The input of a pipe has the fields of its first step that declares any. */
@@ -78,7 +80,8 @@ const ofZod: Reader = (schema, isInput, inner) => {
   }
   if (Array.isArray(options)) return inner(...options)
   if (out !== undefined) return isInput ? piped(inner(own['in']), inner(out)) : inner(out)
-  if (isInput && name === 'record') return objectOf({}, 'takes', own['valueType'])
+  if (!isInput && name === 'set') return [{ type: 'list', rest: own['valueType'] }]
+  if (name === 'record') return objectOf({}, 'takes', own['valueType'])
   if (isInput && name === 'lazy') return inner((own['getter'] as () => unknown)())
   if (isInput && name === 'intersection') return inner(own['left'], own['right'])
   return innerType === undefined || name === 'success' ? byName(name) : inner(innerType)
@@ -93,7 +96,8 @@ const ofValibot: Reader = (schema, isInput, inner) => {
   if (type === 'enum' || type === 'picklist' || type === 'literal') return byValues(options ?? [literal])
   if (type === 'union' || type === 'variant' || (isInput && type === 'intersect')) return inner(...(options as []))
   if (item !== undefined) return [{ type: 'list', rest: item }]
-  if (isInput && type === 'record') return objectOf({}, 'takes', value)
+  if (!isInput && type === 'set') return [{ type: 'list', rest: value }]
+  if (type === 'record') return objectOf({}, 'takes', value)
   // A getter with a parameter chooses its schema by the input.
   if (isInput && typeof getter === 'function' && getter.length === 0) return inner(getter())
   return wrapped === undefined ? byName(type) : inner(wrapped)
@@ -127,14 +131,30 @@ const ofArkType: Reader = (schema, isInput, inner) => {
   const { props = [], index, sequence, undeclared } = structure as ArkStructure
   if (sequence !== undefined)
     return [{ type: 'list', fields: { ...(sequence['prefix'] as Fields) }, rest: sequence['variadic'] }]
-  if (props.length === 0 && !(isInput && index)) return inner(proto ?? domain)
+  if (props.length === 0 && !index) return inner(proto ?? domain)
   const fields = Object.fromEntries(props.map(({ key, value }) => [key, value]))
   const rest = index?.length === 1 ? index[0]!['value'] : undefined
-  return objectOf(fields, index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined, rest)
+  const optional = props.filter(({ kind }) => kind === 'optional').map(({ key }) => key)
+  return objectOf(fields, index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined, rest, optional)
 }
 
 const readers: Readonly<Record<string, Reader>> = { zod: ofZod, valibot: ofValibot, arktype: ofArkType }
 const known = { input: new WeakMap<object, Shape[]>(), output: new WeakMap<object, Shape[]>() }
+
+/** The schemas that take a missing value, among those that `shapesOf` has read. */
+const lenient = new WeakSet<object>()
+
+function wrapsMissing(vendor: string, schema: Fields): boolean {
+  const { type, name = type, fallback, values } = vendor === 'zod' ? zodDefinition(schema) : schema
+  const hasNull = Array.isArray(values) && values.some(one => typeOf(one) === undefined)
+  return (
+    hasNull || fallback !== undefined || /^((exact_)?optional|null|undefined|default|prefault|catch)/.test(`${name}`)
+  )
+}
+
+/** Whether a field is optional or nullable, or has a default. Its shapes must have been read. */
+export const mayLack = ({ fields, optional }: Shape, name: string): boolean =>
+  optional?.includes(name) === true || lenient.has(fields![name] as object)
 
 export const isReadable = (vendor: string): boolean => Object.hasOwn(readers, vendor)
 
@@ -146,8 +166,13 @@ export function shapesOf(vendor: string, side: Side, schema: unknown): readonly 
   try {
     // A lazy schema may contain itself without an object in between.
     known[side].set(schema as object, [anything])
-    const inner = (...parts: unknown[]) => parts.flatMap(part => shapesOf(vendor, side, part))
+    const inner = (...parts: unknown[]) => {
+      const found = parts.flatMap(part => shapesOf(vendor, side, part))
+      if (parts.some(part => lenient.has(part as object))) lenient.add(schema as object)
+      return found
+    }
     shapes = readers[vendor]!(schema as Fields, side === 'input', inner)
+    if (shapes.length === 0 || wrapsMissing(vendor, schema as Fields)) lenient.add(schema as object)
     known[side].set(schema as object, shapes)
     return shapes
   } catch {
