@@ -1,7 +1,7 @@
 /** Pages and hosts of the releases from 0.3 on and of this build, in all pairs, under load. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { limitOf } from '../../src/drafts/refusal.ts'
+import { limitOf } from '../../src/drafts/format/refusal.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { rules } from '../released/board.ts'
 import { until } from '../released/board-content.ts'

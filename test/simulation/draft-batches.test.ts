@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
 import type { Draft, Transaction } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
-import { Call } from '../../src/drafts/draft.ts'
+import { Call } from '../../src/drafts/life/call.ts'
 import { collection } from '../../src/index.ts'
 
 const collections = {

@@ -11,9 +11,9 @@ import type { Mutator } from '../../src/api/types.ts'
 import { createDatabase } from '../../src/assembly/create-database.ts'
 import { collection } from '../../src/collections/define.ts'
 import { unpackBatches } from '../../src/core-ports/watch-batches.ts'
+import { encodeArgument } from '../../src/drafts/format/arguments.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
-import { encodeArgument } from '../../src/drafts/record/arguments.ts'
 import { openLoneCore } from '../support/lone-core.ts'
 
 const items = collection({ schema: z.object({ id: z.number(), at: z.number() }), key: 'id', indexes: { at: ['at'] } })

@@ -62,7 +62,7 @@ const mutations: readonly Mutation[] = [
     edits: [['live(host.core === core', `live(!(${without('D5')}) && host.core === core`]],
   },
   {
-    file: 'src/drafts/screen/drafted-state.ts',
+    file: 'src/drafts/preview/drafted-state.ts',
     edits: [
       [
         'onWrite([...sums, ...ops])',

@@ -6,9 +6,9 @@ import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
+import { encodeArgument } from '../../src/drafts/format/arguments.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
-import { encodeArgument } from '../../src/drafts/record/arguments.ts'
 import {
   collection,
   createDatabase,

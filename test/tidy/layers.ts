@@ -403,6 +403,24 @@ export function collectionFolders(tree: Tree): Violation[] {
   return found
 }
 
+/** The folders of `src/drafts`, the lowest first. Two in one layer do not import each other. */
+const draftLayers = [['outbox'], ['format'], ['life'], ['send'], ['preview'], ['record', 'screen'], ['.']]
+
+export function draftFolders(tree: Tree): Violation[] {
+  const folderOf = (path: string): string => /^src\/drafts\/([^/]+)\//.exec(path)?.[1] ?? '.'
+  const layerOf = (path: string): number => draftLayers.findIndex(layer => layer.includes(folderOf(path)))
+  const found: Violation[] = []
+  for (const { path, imports } of tree.values()) {
+    if (!path.startsWith('src/drafts/')) continue
+    if (layerOf(path) < 0) found.push({ path, line: 1, message: 'give this folder a place in draftLayers' })
+    for (const { target, line } of imports) {
+      if (!target?.startsWith('src/drafts/') || folderOf(target) === folderOf(path)) continue
+      if (layerOf(target) >= layerOf(path)) found.push({ path, line, message: `${target} is not in a lower layer` })
+    }
+  }
+  return found
+}
+
 /** A relative import must name an existing file, with its extension. */
 export function brokenImports(tree: Tree): Violation[] {
   const found: Violation[] = []

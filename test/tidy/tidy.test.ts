@@ -16,7 +16,15 @@ import {
   promisesBelowDatabase,
   wideComments,
 } from './language.ts'
-import { brokenImports, collectionFolders, cycles, importDirection, raftMeetsStorage, wholeCores } from './layers.ts'
+import {
+  brokenImports,
+  collectionFolders,
+  cycles,
+  draftFolders,
+  importDirection,
+  raftMeetsStorage,
+  wholeCores,
+} from './layers.ts'
 import { brokenLinks, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
@@ -47,6 +55,21 @@ const rules: readonly Rule[] = [
       files: { 'src/a.ts': text, 'src/b.ts': 'show(error.message)', 'src/base/error-text.ts': text },
       breaks: ['src/a.ts:1'],
     })),
+  },
+  {
+    title: 'the folders of drafts import only lower ones',
+    check: draftFolders,
+    samples: [
+      {
+        files: {
+          'src/drafts/record/a.ts': `import '../life/c.ts'\nimport type { B } from '../screen/b.ts'`,
+          'src/drafts/screen/b.ts': '',
+          'src/drafts/life/c.ts': `import '../screen/b.ts'`,
+        },
+        breaks: ['src/drafts/record/a.ts:2', 'src/drafts/life/c.ts:1'],
+      },
+      { files: { 'src/drafts/other/a.ts': '' }, breaks: ['src/drafts/other/a.ts:1'] },
+    ],
   },
   {
     title: 'the folders of collections import only lower ones',

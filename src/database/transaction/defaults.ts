@@ -57,7 +57,7 @@ export interface FilledDefaults extends Write {
 export const idsOf = ({ ids, fields }: FilledDefaults): readonly DrawnId[] =>
   ids ?? fields.map(([path, value]) => ({ path, value }))
 
-/** One write in a run of a draft (`drafts/record/inheritance.ts`). */
+/** One write in a run of a draft (`drafts/format/inheritance.ts`). */
 export interface DraftWrite {
   readonly earlier: FilledDefaults | undefined
   hasDefaults: boolean

@@ -13,15 +13,15 @@
  * late reads a newer copy. So a shared outbox also stores that a creator was right, and that holds.
  */
 import type { DraftedArgument } from '../../database/collection-layer.ts'
-import type { Call } from '../draft.ts'
+import { comparable } from '../format/arguments.ts'
+import type { Call } from '../life/call.ts'
 import { claimOf, isDisplaced } from '../life/claims.ts'
+import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
 import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
-import type { ShownCreator } from '../screen/preview.ts'
-import { comparable } from './arguments.ts'
+import type { ShownCreator } from '../preview/preview.ts'
 import type { Bases } from './bases.ts'
 import type { DeviceDocuments } from './device-documents.ts'
-import { decodeDefaults, type KeptBase } from './kept-defaults.ts'
 import { Passes } from './passes.ts'
 
 interface CreatorsHost {

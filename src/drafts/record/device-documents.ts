@@ -3,7 +3,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { readOptions } from '../../core-ports/options.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import type { CollectionLayer, DocumentRef, DraftDocuments, Fields } from '../../database/collection-layer.ts'
-import { parseBuiltIn } from '../built-in.ts'
+import { parseBuiltIn } from '../format/built-in.ts'
 import type { Target } from '../life/state.ts'
 
 type Layer = Pick<CollectionLayer<unknown>, 'declared' | 'draftDocuments'>

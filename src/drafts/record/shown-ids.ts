@@ -3,11 +3,11 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { groupOf, idsOf } from '../../database/transaction/defaults.ts'
 import { details, detailsIn } from '../../database/transaction/pairing.ts'
-import type { Call } from '../draft.ts'
+import { comparable, leavesOf } from '../format/arguments.ts'
+import type { Call } from '../life/call.ts'
 import { namedBy } from '../life/machine.ts'
 import type { Machine, ShownId } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
-import { comparable, leavesOf } from './arguments.ts'
 import type { DeviceDocuments } from './device-documents.ts'
 
 const readMs = 15_000

@@ -4,9 +4,9 @@ import { EntryReader } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { OwnWrites } from '../../database/transaction/own-writes.ts'
+import type { Ground } from '../preview/preview.ts'
+import { valueAt } from '../preview/trace.ts'
 import type { KnownRows } from './known-rows.ts'
-import type { Ground } from './preview.ts'
-import { valueAt } from './trace.ts'
 
 const local = readOptions({ consistency: 'local' })
 

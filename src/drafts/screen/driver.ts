@@ -6,7 +6,9 @@ import { inState, readDefaults, readOptions } from '../../core-ports/options.ts'
 import type { Backend, CoreSnapshot, Cursor } from '../../core-ports/ports.ts'
 import { unpackBatches } from '../../core-ports/watch-batches.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
-import type { Call } from '../draft.ts'
+import type { Call } from '../life/call.ts'
+import { type Ground, groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import { valueAt } from '../preview/trace.ts'
 import { difference } from './difference.ts'
 import type { GuestResults, View } from './guest-results.ts'
 import { DraftReads } from './known-reads.ts'
@@ -27,9 +29,7 @@ import {
   type Want,
 } from './machine.ts'
 import type { OptimisticEdits } from './optimistic-edits.ts'
-import { type Ground, groundOf, Preview, type PreviewHost } from './preview.ts'
 import { Slices } from './slices.ts'
-import { valueAt } from './trace.ts'
 
 export interface PreviewFrame extends Frame<Call> {
   readonly preview: Preview

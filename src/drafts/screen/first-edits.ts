@@ -4,7 +4,7 @@ import type { Transaction } from '../../api/types.ts'
 import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import type { DeclaredCollection, Fields } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
-import { byName } from '../by-name.ts'
+import { byName } from '../format/by-name.ts'
 import type { AnyMutator } from '../send/sender.ts'
 
 export interface FirstEdit {

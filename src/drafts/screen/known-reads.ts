@@ -14,9 +14,9 @@ import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { EntryPacker, type PackedEntries } from '../../core-ports/entries.ts'
 import type { CorePage, CoreReadOptions, CoreScan } from '../../core-ports/ports.ts'
 import { coveredBy } from '../../database/transaction/merged-page.ts'
-import type { Above, Below } from './drafted-state.ts'
+import type { Above, Below } from '../preview/drafted-state.ts'
+import type { Lack } from '../preview/trace.ts'
 import type { KnownRows, Row } from './known-rows.ts'
-import type { Lack } from './trace.ts'
 
 const packer = new EntryPacker()
 const noBytes = new Uint8Array()

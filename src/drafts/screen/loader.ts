@@ -6,9 +6,9 @@ import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import type { CoreSnapshot, Source } from '../../core-ports/ports.ts'
 import { coveredBy } from '../../database/transaction/merged-page.ts'
+import type { Lack } from '../preview/trace.ts'
 import { nameOf, rangeOfKey } from './known-reads.ts'
 import type { KnownRows, Loaded, Row } from './known-rows.ts'
-import type { Lack } from './trace.ts'
 
 export interface LoaderOptions {
   readonly core: Source

@@ -9,7 +9,7 @@ import { isOperator } from '../../core-ports/encoding/operator.ts'
 import type { Data, LiveOverlay } from '../../core-ports/ports.ts'
 import type { Fields } from '../../database/collection-layer.ts'
 import { collectionOf, mapDocuments, noteOrigin, originOf } from '../../database/equal-results.ts'
-import type { Call } from '../draft.ts'
+import type { Call } from '../life/call.ts'
 import type { FirstEdit } from './first-edits.ts'
 
 interface FieldEdit {

@@ -26,15 +26,15 @@ import type { FramedPage, Frames } from '../../database/live-query-registry.ts'
 import type { LiveQuery } from '../../database/live-result.ts'
 import type { OwnWrites } from '../../database/transaction/own-writes.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
-import type { Call } from '../draft.ts'
-import { type Below, DraftedState } from './drafted-state.ts'
+import type { Call } from '../life/call.ts'
+import { type Below, DraftedState } from '../preview/drafted-state.ts'
+import { groundOf, type Preview, type PreviewHost, type ShownCreator } from '../preview/preview.ts'
 import { Driver, type PageEffect, type PageSide } from './driver.ts'
 import { GuestResults, type View } from './guest-results.ts'
 import { catalogKey, type KnownOptions } from './known-rows.ts'
 import { expired } from './loader.ts'
 import { outdatedVersion } from './machine.ts'
 import { OptimisticEdits } from './optimistic-edits.ts'
-import { groundOf, type Preview, type PreviewHost, type ShownCreator } from './preview.ts'
 
 interface Pending<T> {
   readonly resolve: (value: T) => void

@@ -1,5 +1,5 @@
 /** The drafts that a write by query waits for (K31). */
-import type { Call } from '../draft.ts'
+import type { Call } from '../life/call.ts'
 import type { State } from '../life/state.ts'
 import { isFullRoom } from './full-room.ts'
 

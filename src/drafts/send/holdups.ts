@@ -4,11 +4,11 @@ import type { DatabaseEvent } from '../../api/types.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import type { Cancel } from '../../platform.ts'
-import type { Call } from '../draft.ts'
+import { limitOf } from '../format/refusal.ts'
+import type { Call } from '../life/call.ts'
 import { holdOf } from '../life/machine.ts'
 import type { Hold, State } from '../life/state.ts'
 import { hiddenName, type Outbox } from '../outbox/outbox.ts'
-import { limitOf } from '../refusal.ts'
 
 interface HoldupOptions {
   readonly core: Pick<Backend, 'clock'>

@@ -6,8 +6,8 @@ import { aborted, idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../../c
 import type { Data } from '../../core-ports/ports.ts'
 import { unlessAborted } from '../../database/abort.ts'
 import { inOrder } from '../../database/blob-writes.ts'
-import { byName } from '../../drafts/by-name.ts'
-import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
+import { decodeArgument, encodeArgument } from '../../drafts/format/arguments.ts'
+import { byName } from '../../drafts/format/by-name.ts'
 import { callNameLengthMax, type InvokeRequest } from '../protocol/requests.ts'
 
 export type DirectCall = Pick<InvokeRequest, 'name' | 'args' | 'idempotencyKey'>

@@ -15,10 +15,10 @@
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
-import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/built-in.ts'
+import { decodeArgument, encodeArgument } from '../../drafts/format/arguments.ts'
+import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/format/built-in.ts'
+import { limitOf } from '../../drafts/format/refusal.ts'
 import type { Commit, Outcome } from '../../drafts/life/state.ts'
-import { decodeArgument, encodeArgument } from '../../drafts/record/arguments.ts'
-import { limitOf } from '../../drafts/refusal.ts'
 import {
   type Batch,
   type Delivery,

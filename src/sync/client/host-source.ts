@@ -19,7 +19,7 @@ import type {
 import { ResumingCursor } from '../../core-ports/resuming-cursor.ts'
 import type { Watermark } from '../../core-ports/serial-gaps.ts'
 import { unpackBatches } from '../../core-ports/watch-batches.ts'
-import { limitOf } from '../../drafts/refusal.ts'
+import { limitOf } from '../../drafts/format/refusal.ts'
 import { outboxOf, splitWatermark } from '../../drafts/send/executed-watermark.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'

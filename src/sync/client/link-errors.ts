@@ -1,7 +1,7 @@
 /** Why a request of a guest is not sent, or has failed (`host-link.ts`). */
 import { HarmonyError, receivedError } from '../../base/errors.ts'
 import { conflict } from '../../core-ports/conflicts.ts'
-import { refusedBy } from '../../drafts/refusal.ts'
+import { refusedBy } from '../../drafts/format/refusal.ts'
 import type { Answer, Welcome } from '../protocol/answers.ts'
 
 export interface Outgoing {

@@ -20,7 +20,7 @@ import type {
   Source,
 } from '../../core-ports/ports.ts'
 import { ResumingCursor } from '../../core-ports/resuming-cursor.ts'
-import { limitOf } from '../../drafts/refusal.ts'
+import { limitOf } from '../../drafts/format/refusal.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import type { ReplicaView } from '../replica/replica-view.ts'
 import type { HostLink } from './host-link.ts'

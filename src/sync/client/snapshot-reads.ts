@@ -11,7 +11,7 @@ import type { CorePage, CoreScan, CoreSnapshot, Cursor } from '../../core-ports/
 import { RangeSet } from '../../core-ports/range-set.ts'
 import { unpackBatches } from '../../core-ports/watch-batches.ts'
 import { coveredBy } from '../../database/transaction/merged-page.ts'
-import { limitOf } from '../../drafts/refusal.ts'
+import { limitOf } from '../../drafts/format/refusal.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import { type FirstPage, pagesMax, watchRangesMax } from '../protocol/requests.ts'
 import { lost } from './link-errors.ts'

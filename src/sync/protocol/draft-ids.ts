@@ -18,7 +18,7 @@ import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { type FilledDefaults, idsOf, type Path, type Seed } from '../../database/transaction/defaults.ts'
-import type { SharedIds } from '../../drafts/record/inheritance.ts'
+import type { SharedIds } from '../../drafts/format/inheritance.ts'
 import type { DraftRecord } from '../../drafts/send/channel.ts'
 
 const uuid = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/

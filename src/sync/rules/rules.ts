@@ -18,7 +18,7 @@ import { encodeKey } from '../../core-ports/encoding/key.ts'
 import { optionsOf } from '../../core-ports/option-names.ts'
 import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import { assertTimerCode } from '../../database/options/open-options.ts'
-import { isCallName } from '../../drafts/by-name.ts'
+import { isCallName } from '../../drafts/format/by-name.ts'
 import type { Clock } from '../../platform.ts'
 import { type GuestLimits, limitsOf, type MemberLimits, memberLimitsOf } from './limits.ts'
 

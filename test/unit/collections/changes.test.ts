@@ -11,7 +11,7 @@ import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { fieldsOf } from '../../../src/collections/schema/field-tree.ts'
 import { insertOf, updateOf } from '../../../src/collections/write/edits.ts'
 import { TransactionDefaults } from '../../../src/database/transaction/defaults.ts'
-import { decodeArgument, encodeArgument } from '../../../src/drafts/record/arguments.ts'
+import { decodeArgument, encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 import { type Row, rowsWith } from '../drafts/migrations.ts'
 

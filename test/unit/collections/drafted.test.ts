@@ -12,7 +12,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { valueBytesMax } from '../../../src/core-ports/limits.ts'
 import type { LiveResult } from '../../../src/database/live-result.ts'
-import { encodeArgument } from '../../../src/drafts/record/arguments.ts'
+import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
 
 type Row = { id: string } & Partial<Record<'text' | 'n' | 'link' | 'currency', unknown>>

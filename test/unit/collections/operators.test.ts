@@ -16,7 +16,7 @@ import {
 import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { decodeArgument, encodeArgument } from '../../../src/drafts/record/arguments.ts'
+import { decodeArgument, encodeArgument } from '../../../src/drafts/format/arguments.ts'
 
 type Row = Record<string, unknown>
 const declare = (schema: StandardSchemaV1, more = {}) => ({

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
+import { FormerDrafts } from '../../../src/drafts/former-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
-import { FormerDrafts } from '../../../src/drafts/outbox/former-drafts.ts'
-import { encodeArgument } from '../../../src/drafts/record/arguments.ts'
 
 it('a draft for a deleted room cannot be withdrawn, and goes when another tab dismisses it', async () => {
   const outbox = await openFileOutbox(createMemoryDirectory(), seededRandom(1))

@@ -4,7 +4,7 @@ import { errorFromRecord, errorToRecord, HarmonyError } from '../../../src/base/
 import { isLevelRefusal } from '../../../src/base/levels.ts'
 import { notRaised } from '../../../src/cluster/voters/level-requests.ts'
 import { AdditionError } from '../../../src/core-ports/addition-error.ts'
-import { limitOf } from '../../../src/drafts/refusal.ts'
+import { limitOf } from '../../../src/drafts/format/refusal.ts'
 import { refusalReasons } from '../../../src/raft-group/additions/addition.ts'
 import { errorOf } from '../../../src/sync/client/link-errors.ts'
 import { noAccess, userWithoutAccess } from '../../../src/sync/protocol/access.ts'

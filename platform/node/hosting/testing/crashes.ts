@@ -1,7 +1,7 @@
 /** Keeps a bug in the rules from passing for a refusal in a test. */
 import { HarmonyError, isHarmonyError } from '../../../../src/base/errors.ts'
 import { shown } from '../../../../src/core-ports/options.ts'
-import { refusedBy } from '../../../../src/drafts/refusal.ts'
+import { refusedBy } from '../../../../src/drafts/format/refusal.ts'
 import type { Interceptor } from '../../../../src/host/local-user.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../../../src/sync/protocol/answers.ts'
 import { errorAnswer, ForGuest } from '../../../../src/sync/protocol/errors.ts'

@@ -3,9 +3,9 @@
  * would meet again. After all others the draft is kept, and sent again later.
  */
 
-import { detailsOf } from '../base/error-details.ts'
-import { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from '../base/errors.ts'
-import { shown } from '../core-ports/options.ts'
+import { detailsOf } from '../../base/error-details.ts'
+import { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
+import { shown } from '../../core-ports/options.ts'
 
 const refusing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'VALIDATION',

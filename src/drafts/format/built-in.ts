@@ -3,11 +3,11 @@
  * does not know these names, so it leaves such drafts to another tab (D7). A guest's tab sends them
  * like any other, because the host runs them.
  */
-import type { Transaction } from '../api/types.ts'
-import { invalid } from '../core-ports/options.ts'
-import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../database/collection-layer.ts'
-import type { NewDraft } from './outbox/outbox.ts'
-import { decodeArgument } from './record/arguments.ts'
+import type { Transaction } from '../../api/types.ts'
+import { invalid } from '../../core-ports/options.ts'
+import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../../database/collection-layer.ts'
+import type { NewDraft } from '../outbox/outbox.ts'
+import { decodeArgument } from './arguments.ts'
 
 const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
 

@@ -2,12 +2,12 @@
 
 import type { AuthorCheck, DocumentRef } from '../../database/collection-layer.ts'
 import type { TransactionDefaults } from '../../database/transaction/defaults.ts'
-import type { Call } from '../draft.ts'
+import { Inheritance } from '../format/inheritance.ts'
+import type { Call } from '../life/call.ts'
 import { checksumOf, isDisplaced } from '../life/claims.ts'
 import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
 import type { State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
-import { Inheritance } from './inheritance.ts'
 
 export interface RecordingHost {
   readonly elsewhere: DraftsElsewhere | undefined

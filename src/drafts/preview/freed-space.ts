@@ -3,8 +3,8 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { Backend, CoreOp, CoreReadOptions } from '../../core-ports/ports.ts'
-import { parseBuiltIn } from '../built-in.ts'
-import type { Call } from '../draft.ts'
+import { parseBuiltIn } from '../format/built-in.ts'
+import type { Call } from '../life/call.ts'
 import { groundOf, Preview, type PreviewHost } from './preview.ts'
 
 const local = readOptions({ consistency: 'local' })

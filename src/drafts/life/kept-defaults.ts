@@ -4,8 +4,8 @@
  * D9  All runs of a draft get the defaults of the first one: previews, the sender, other tabs, and
  *     runs after a restart. A later draft may name an id that was on the screen.
  *
- * The draft's base (`bases.ts`) is stored as one more entry of their list. It is that of no write,
- * so a tab of release 0.3 keeps it as it is.
+ * The draft's base (`record/bases.ts`) is stored as one more entry of their list. It is that of no
+ * write, so a tab of release 0.3 keeps it as it is.
  */
 
 import { equalBytes } from '../../base/bytes.ts'
@@ -13,8 +13,8 @@ import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type { Fields } from '../../database/collection-layer.ts'
 import { type FilledDefaults, idsOf, type TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { Inheritance, SharedIds } from '../format/inheritance.ts'
 import type { StoredDefaults } from '../outbox/outbox.ts'
-import type { Inheritance, SharedIds } from './inheritance.ts'
 
 interface Values {
   readonly list: readonly FilledDefaults[]

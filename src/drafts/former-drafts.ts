@@ -4,10 +4,10 @@
  * They are never sent to the present room (HOST5), and listed as refused until they are dismissed.
  */
 
-import type { Draft } from '../../api/types.ts'
-import { HarmonyError } from '../../base/errors.ts'
-import { Call } from '../draft.ts'
-import { hiddenName, type Outbox } from './outbox.ts'
+import type { Draft } from '../api/types.ts'
+import { HarmonyError } from '../base/errors.ts'
+import { Call } from './life/call.ts'
+import { hiddenName, type Outbox } from './outbox/outbox.ts'
 
 const deleted = 'the room for which this was made has been deleted'
 
