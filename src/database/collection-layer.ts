@@ -12,7 +12,7 @@ import type { Addition } from '../raft-group/additions/addition.ts'
 import type { LiveCall, LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 import type { RequireLevel } from './require-level.ts'
-import type { TransactionDefaults } from './transaction/defaults.ts'
+import type { AuthorCheck, TransactionDefaults } from './transaction/defaults.ts'
 import type { OwnChange } from './transaction/own-writes.ts'
 import type { ReadAhead } from './transaction/read-ahead.ts'
 
@@ -87,15 +87,6 @@ export interface DraftDocuments {
     entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>,
     versionMax?: number,
   ): Promise<readonly (Fields | undefined)[]>
-}
-
-/** Finds the values that one run of a mutator loses, although its author has declared them (D29). */
-export interface AuthorCheck {
-  readonly onWrite: (collection: string, given: unknown, document: unknown, stored?: unknown) => void
-  /** @throws VERSION_MISMATCH if the author's version is not lower. */
-  assertKnown(): void
-  /** @throws VALIDATION if it is, and `migrate` would have kept a value. */
-  assertMigrated(): Promise<void>
 }
 
 /** What each collection of a transaction has for it. */

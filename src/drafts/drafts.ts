@@ -23,13 +23,15 @@ export class Drafts implements Live<readonly Draft[]> {
   readonly mutate: Readonly<Record<string, (args?: unknown) => Draft>>
   readonly draft: object
   readonly error = undefined
-  readonly ready: Promise<readonly Draft[]>
+  /** The first `ready`, which hooks keep. */
+  readonly arrival: Promise<readonly Draft[]>
   private readonly options: DraftsOptions
   private readonly driver: DraftDriver
   private readonly listeners = new Set<() => void>()
   /** Undefined if it may have changed. It is `former` again if it has not. */
   private list: readonly Draft[] | undefined
   private former: readonly Draft[] = []
+  private promised: { readonly list: readonly Draft[]; readonly ready: Promise<readonly Draft[]> } | undefined
   /** Ends the live result of `keepPreviews`. */
   private stopPreviews: Cancel | undefined
 
@@ -48,7 +50,7 @@ export class Drafts implements Live<readonly Draft[]> {
       (mutator, argument) => driver.make(mutator, driver.creators.withLikely(mutator, argument)),
     )
     if (options.former !== undefined) options.former.onChange = () => this.tell()
-    this.ready = Promise.resolve(this.current)
+    this.arrival = this.ready
   }
 
   /** @throws The errors of the outbox. */
@@ -62,6 +64,12 @@ export class Drafts implements Live<readonly Draft[]> {
     for (const change of early) others.onChange(change)
     drafts.driver.sender.wake()
     return drafts
+  }
+
+  get ready(): Promise<readonly Draft[]> {
+    const list = this.current
+    if (this.promised?.list !== list) this.promised = { list, ready: Promise.resolve(list) }
+    return this.promised.ready
   }
 
   get current(): readonly Draft[] {

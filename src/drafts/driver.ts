@@ -1,4 +1,6 @@
-/** Performs the effects of `life/machine.ts`, on the outbox, the records, the sender and the screen. */
+/**
+ * Performs the effects of `life/machine.ts`, on the outbox, the records, the sender and the screen.
+ */
 
 import type { Database, DatabaseEvent, Draft } from '../api/types.ts'
 import { createDatabase } from '../assembly/create-database.ts'
@@ -11,9 +13,10 @@ import { filled } from '../core-ports/encoding/blobs.ts'
 import { endsWithin } from '../core-ports/pause.ts'
 import type { Backend } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
-import type { AuthorCheck, SpaceAccess } from '../database/collection-layer.ts'
+import type { SpaceAccess } from '../database/collection-layer.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import { untilShown } from '../database/live-query-registry.ts'
+import type { AuthorCheck } from '../database/transaction/defaults.ts'
 import { innerCall } from '../database/transaction/inner-writes.ts'
 import type { Cancel, Random } from '../platform.ts'
 import { parseVersion } from '../raft-group/versioned.ts'

@@ -1,5 +1,6 @@
 /** A mutator's draft means what its author's code, schema and screen have meant (D29 to D31). */
 import { type } from 'arktype'
+import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
@@ -9,6 +10,7 @@ import { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
+import { arrayRemove } from '../../src/collections/operators.ts'
 import { pause } from '../../src/core-ports/pause.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { EncryptedOutbox } from '../../src/drafts/outbox/encrypted-outbox.ts'
@@ -42,6 +44,7 @@ const mutators = {
   edit: (tx: Tx, { id, ...fields }: AnyNote) => tx.collections.notes.update(id, fields),
   quietly: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note).catch(() => {}),
   convert: (tx: Tx, note: AnyNote) => tx.collections.notes.put({ ...note, text: note.body }),
+  pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
   async file({ collections: { notes } }: Tx, bodies: string[]) {
     const last = (await notes.find()).at(-1)?.id ?? 0
     await notes.insertMany(bodies.map((body, i) => ({ id: last + 1 + i, body })))
@@ -51,7 +54,7 @@ const mutators = {
   },
 }
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
-type App = Database<Release, Args & { sign: number }>
+type App = Database<Release, Args & { sign: number; pluck: object }>
 type Kind = 'peer' | 'guest'
 
 async function scene(kind: Kind, ofRoom: Release) {
@@ -109,9 +112,9 @@ async function scene(kind: Kind, ofRoom: Release) {
       elsewhere: client && draftsOf(client, note),
     })
     /** Returns the codes of the drafts that were listed. */
-    const send = () => {
+    const send = async () => {
       allow()
-      return Promise.all(db.drafts.current!.map(codeOf))
+      return Promise.all((await db.drafts.ready).map(codeOf))
     }
     const show = async () => {
       const list = db.collections.notes.live()
@@ -180,6 +183,14 @@ describe('D29', () => {
       expect(await newer.db.collections.notes.get(2)).toEqual({ id: 2, tag: 'new' })
     })
 
+  const variants = (more: object) =>
+    release(v.object({ id: v.number(), style: v.variant('kind', [v.object({ kind: v.literal('a'), ...more })]) }))
+  story('guest', 'the fields of a variant count', variants({}), async ({ open }) => {
+    const { db, send } = await open(variants({ font: v.string() }))
+    db.mutate.save({ id: 1, style: { kind: 'a', font: 'serif' } } as AnyNote)
+    expect(await send()).toEqual(['VALIDATION'])
+  })
+
   story('guest', 'an older host refuses a new field that an older tab sends', first, async ({ open, sleep }) => {
     const [older, newer] = [await open(first), await open(widest)]
     newer.db.mutate.save({ id: 1, tag: 'new' })
@@ -220,6 +231,21 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     await quit(db)
     expect(await (await open()).send()).toEqual(['VALIDATION', 'ok'])
   })
+
+  const listOf = (name: string) => z.object({ id, list: z.array(z.object({ [name]: z.string() })) })
+  story(
+    kind,
+    'an element of an older version is removed, or refused',
+    release(listOf('to'), { version: 2, migrate: Object }),
+    async given => {
+      const { db } = await given.open(release(listOf('from')))
+      await given.stored.put({ id: 1, list: [{ to: 'a' }, { to: 'b' }] } as AnyNote)
+      db.mutate.pluck({ from: 'a' })
+      await db.mutate.pluck({ to: 'b' }).kept
+      await given.quit(db)
+      expect(await (await given.open()).send()).toEqual(['VALIDATION', 'ok'])
+    },
+  )
 
   const bodiesOf = (notes: readonly AnyNote[]) => notes.map(({ body }) => body)
   for (const way of ['at once', 'after a reload', 'by another tab', 'after a lost answer'])

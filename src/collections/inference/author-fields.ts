@@ -1,27 +1,18 @@
 /**
  * Watches one run of a mutator that an app with other schemas has called. Apps rely on schemas to
- * strip fields, so only the author's declaration tells that a stripped value was meant to be stored.
+ * strip fields, so only the author's declaration tells that a stripped value was meant to be
+ * stored.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import type { AuthorCheck } from '../../database/collection-layer.ts'
+import type { AuthorCheck } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, type Path } from '../format/values.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
+import type { Stripped } from './former-fields.ts'
 import { loadOverMigration } from './loaded.ts'
 import { missingIn } from './unknown-fields.ts'
-
-/** An input with values that its author declares, and that this schema does not. */
-export interface Stripped {
-  readonly definition: Definition
-  /** Of the author's schema. */
-  readonly version: number
-  readonly given: Fields
-  readonly paths: readonly Path[]
-  /** The documents that may have those values under new names. */
-  readonly results: readonly Fields[]
-}
 
 /** A guest chooses the argument, and each of these fields is looked up in all collections. */
 const strippedMax = 256
@@ -38,7 +29,7 @@ export class AuthorFields implements AuthorCheck {
     this.declared = new DeclaredFields(fields)
   }
 
-  readonly onWrite: AuthorCheck['onWrite'] = (collection, given, document, stored) => {
+  onWrite(collection: string, given: unknown, document: unknown, stored?: unknown): void {
     const definition = this.definitions.find(({ name }) => name === collection)
     if (definition === undefined) return
     const results = [document as Fields]
@@ -47,6 +38,12 @@ export class AuthorFields implements AuthorCheck {
     // It stores the value under its former name, where the app no longer looks.
     if (fieldsOf(definition).passesUndeclared && definition.version > 1)
       this.note(definition, given, missingIn(stored ?? {}, given, true), results, definition.version - 1)
+  }
+
+  isOlder(collection: string): boolean {
+    const definition = this.definitions.find(({ name }) => name === collection)
+    const version = definition && this.declared.versionAt(definition, [definition.key])
+    return version !== undefined && version < definition!.version
   }
 
   /** For the schema of an argument, which may be a document, or have one in a field. */
@@ -84,8 +81,9 @@ export class AuthorFields implements AuthorCheck {
   }
 
   private note(definition: Definition, given: unknown, among: Path[], results: Fields[], versionMax?: number): void {
-    const { paths, version } = this.declared.unknownAmong(among, definition)
-    if (paths.length > 0 && version <= (versionMax ?? version))
+    const paths = among.filter(path => this.declared.isUnknownTo(definition, path))
+    const version = paths[0] && this.declared.versionAt(definition, paths[0])
+    if (version !== undefined && version <= (versionMax ?? version))
       this.stripped.push({ definition, version, given: given as Fields, paths, results })
   }
 }

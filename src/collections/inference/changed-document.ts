@@ -62,7 +62,9 @@ const inputWith = (update: Update, others?: ReadonlyMap<Named, unknown>): Fields
  * @throws VALIDATION
  */
 export function* changedDocument(definition: Definition, stored: Fields, change: Fields, run: Run): Steps<Fields> {
-  const { defaults, withAuthors = output => output, doubtOf = () => undefined } = run
+  const ofMutator = (operand: unknown) =>
+    isRecord(operand) && run.defaults?.defaults.author?.isOlder(definition.name) ? 'is of an older version' : undefined
+  const { defaults, withAuthors = output => output, doubtOf = ofMutator } = run
   const named: Named[] = []
   let plain = operated(definition, stored, change, (place, passed, value) => named.push({ place, passed, value }))
   let made: Fields | undefined
@@ -77,7 +79,7 @@ export function* changedDocument(definition: Definition, stored: Fields, change:
   const given = named.some(({ value }) => value === undefined) ? merged(stored, plain, 'with removed') : input
   const isPassed = (path: Path): boolean => path[0] !== definition.key && hasValueAt(change, path)
   const document = withAuthors(yield* revised(definition, { stored, given, made, isPassed }), given)
-  defaults?.defaults.check?.(definition.name, given, document, stored)
+  defaults?.defaults.author?.onWrite(definition.name, given, document, stored)
   const meant = withAuthors(made, given)
   for (const { place, value } of named) {
     const [found, output] = [valueAt(document, place), valueAt(meant, place)]

@@ -4,11 +4,22 @@
  */
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
+import type { Definition } from '../schema/definitions.ts'
 import { placeOf } from '../schema/field-tree.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import type { Stripped } from './author-fields.ts'
 import { Probes, varied } from './probes.ts'
 import { completed } from './without-base.ts'
+
+/** An input with values that its author declares, and that this schema does not. */
+export interface Stripped {
+  readonly definition: Definition
+  /** Of the author's schema. */
+  readonly version: number
+  readonly given: Fields
+  readonly paths: readonly Path[]
+  /** The documents that may have those values under new names. */
+  readonly results: readonly Fields[]
+}
 
 /** @throws VALIDATION */
 export async function assertConverted(all: readonly Stripped[]): Promise<void> {

@@ -10,43 +10,55 @@ import { digestOf } from './drawn-ids.ts'
 import { fieldsOf, placeOf } from './field-tree.ts'
 
 const checksumOf = ({ name }: Definition, path: Path): number => digestOf([name, ...placeOf(path)])
+/** For a field that release 0.5 does not find in its own schema, and would take for a newer one. */
+const laterChecksumOf = ({ name }: Definition, path: Path): number => digestOf([name, ...placeOf(path), 0])
 
 export function encodeFields(definitions: readonly Definition[]): Uint8Array {
   const writer = new ByteWriter(256)
-  for (const one of definitions)
-    for (const place of fieldsOf(one).places()) writer.varint(checksumOf(one, place)).varint(one.version)
+  for (const one of definitions) {
+    const checksums = new Set(
+      fieldsOf(one)
+        .places()
+        .map(place => checksumOf(one, place)),
+    )
+    for (const place of fieldsOf(one).allPlaces())
+      if (!checksums.has(checksumOf(one, place))) checksums.add(laterChecksumOf(one, place))
+    for (const checksum of checksums) writer.varint(checksum).varint(one.version)
+  }
   return writer.finish()
 }
 
+const known = new WeakMap<Definition, ReadonlySet<number>>()
+
 export class DeclaredFields {
   private readonly bytes: Uint8Array
-  /** The versions by the checksums, without the fields that this definition declares. */
-  private readonly unknown = new Map<Definition, ReadonlyMap<number, number>>()
+  /** By the checksums. Most runs strip nothing, and never ask. */
+  private versions: Map<number, number> | undefined
 
   /** @param bytes Perhaps from a guest. They may be cut off anywhere. */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes
   }
 
-  /** Those of the paths that only the page declares, and the version of its schema. */
-  unknownAmong(among: readonly Path[], definition: Definition): { paths: Path[]; version: number } {
-    const versionOf = (path: Path) => {
-      const unknown = this.unknownTo(definition)
-      return unknown.size === 0 ? undefined : unknown.get(checksumOf(definition, path))
+  /** The version of the page's schema, if that declares the field. */
+  versionAt(definition: Definition, path: Path): number | undefined {
+    if (this.versions === undefined) {
+      this.versions = new Map()
+      for (const reader = new ByteReader(this.bytes); reader.remaining > 0 && !reader.failed; ) {
+        const [checksum, version] = [reader.varint(), reader.varint()]
+        if (!reader.failed) this.versions.set(checksum, version)
+      }
     }
-    const paths = among.filter(path => versionOf(path) !== undefined)
-    return { paths, version: paths[0] === undefined ? 0 : versionOf(paths[0])! }
+    return this.versions.get(checksumOf(definition, path)) ?? this.versions.get(laterChecksumOf(definition, path))
   }
 
-  private unknownTo(definition: Definition): ReadonlyMap<number, number> {
-    if (this.unknown.has(definition)) return this.unknown.get(definition)!
-    const versions = new Map<number, number>()
-    for (const reader = new ByteReader(this.bytes); reader.remaining > 0 && !reader.failed; ) {
-      const [checksum, version] = [reader.varint(), reader.varint()]
-      if (!reader.failed) versions.set(checksum, version)
+  /** Whether the page declares the field, and this definition does not. */
+  isUnknownTo(definition: Definition, path: Path): boolean {
+    if (this.versionAt(definition, path) === undefined) return false
+    if (!known.has(definition)) {
+      const places = [...fieldsOf(definition).places(), ...fieldsOf(definition).allPlaces()]
+      known.set(definition, new Set(places.map(place => checksumOf(definition, place))))
     }
-    for (const place of fieldsOf(definition).places()) versions.delete(checksumOf(definition, place))
-    this.unknown.set(definition, versions)
-    return versions
+    return !known.get(definition)!.has(checksumOf(definition, path))
   }
 }

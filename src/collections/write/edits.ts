@@ -50,7 +50,7 @@ function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn
   const document = withoutUndefined(
     yield* defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, given, defaults),
   )
-  defaults?.defaults.check?.(definition.name, given, document)
+  defaults?.defaults.author?.onWrite(definition.name, given, document)
   warnOfStripped(definition, given, document)
   return insertedOf(definition, document, defaults)
 }
@@ -104,7 +104,7 @@ function* checked(
 ): Steps<Fields> {
   const document =
     stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
-  defaults?.defaults.check?.(definition.name, given, document, stored)
+  defaults?.defaults.author?.onWrite(definition.name, given, document, stored)
   warnOfStripped(definition, given, document, stored)
   return document
 }

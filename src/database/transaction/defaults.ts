@@ -68,6 +68,18 @@ export interface DraftWrite {
   derive(drawn: unknown, place: string | undefined, inherited: Seed | undefined): Omit<DrawnId, 'path'> | undefined
 }
 
+/** Finds the values that a run of a mutator loses, although its author has declared them (D29). */
+export interface AuthorCheck {
+  /** Sees each input with the document that it becomes, and the one that this replaces. */
+  onWrite(collection: string, given: unknown, document: unknown, stored?: unknown): void
+  /** Whether the author's schema has a lower version. */
+  isOlder(collection: string): boolean
+  /** @throws VERSION_MISMATCH for a lost value of a schema that is not older. */
+  assertKnown(): void
+  /** @throws VALIDATION for one of an older schema, if `migrate` would have kept it. */
+  assertMigrated(): Promise<void>
+}
+
 export class TransactionDefaults {
   /** The defaults of an earlier run. Set them before the first write. */
   earlier: readonly FilledDefaults[] = []
@@ -75,8 +87,8 @@ export class TransactionDefaults {
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
   /** Hears of the document of each insert and put. */
   onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
-  /** Sees each input with the document that it becomes, and the one that this replaces. */
-  check: ((collection: string, given: unknown, document: unknown, stored?: unknown) => void) | undefined
+  /** Set if a page with other schemas may have called the function. */
+  author: AuthorCheck | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */
   timerKey: ((timer: Uint8Array) => string) | undefined
   /** As `TimerRow.share`. */

@@ -1,6 +1,7 @@
 /**
  * The life of each draft, as one tab sees it. `step` does no I/O: `../driver.ts` performs its
- * effects. All tabs share the outbox, and the one with the outbox lock sends, in the serials' order.
+ * effects. All tabs share the outbox, and the one with the outbox lock sends, in the serials'
+ * order.
  *
  *   phase      meaning                                               next
  *   storing    the outbox does not have it yet                       queued, refused

@@ -1,4 +1,4 @@
-/** What `machine.ts` keeps, hears and asks for. */
+/** The state of `machine.ts`, with one record for each draft, and its inputs and effects. */
 import type { Watermark } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef, DraftedWrite } from '../../database/collection-layer.ts'
 import type { Author } from '../outbox/author.ts'

@@ -19,8 +19,8 @@
  *
  * The code of a refusal is a record of type 3 before it, with the serial 0 and the text "SERIAL
  * CODE". Release 0.2 skips that, since no draft has this serial, but refuses an unknown type.
- * Likewise, the author of a draft is a record of type 6 after it, with the serial 0, and the draft's
- * serial in place of the revision.
+ * Likewise, the author of a draft is a record of type 6 after it, with the serial 0, and the
+ * draft's serial in place of the revision.
  *
  * A log may begin in the middle of a record, because a platform frees only whole pieces of it, and
  * a crash may leave a damaged record before a good one. So a reader looks for the next record at

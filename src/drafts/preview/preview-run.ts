@@ -1,7 +1,7 @@
 /** What the preview of a draft records: its defaults, and the documents that it creates. */
 
-import type { AuthorCheck, DocumentRef } from '../../database/collection-layer.ts'
-import type { TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { DocumentRef } from '../../database/collection-layer.ts'
+import type { AuthorCheck, TransactionDefaults } from '../../database/transaction/defaults.ts'
 import { Inheritance } from '../format/inheritance.ts'
 import type { Call } from '../life/call.ts'
 import { checksumOf, isDisplaced } from '../life/claims.ts'
@@ -28,8 +28,6 @@ export class PreviewRun {
   private readonly inheritance = new Inheritance()
   private created = new Set<string>()
   private readonly inserted = new Set<number>()
-  /** Set by `begin`. */
-  authorCheck: AuthorCheck | undefined
   private takeDefaults = (): boolean => true
 
   constructor(call: Call, host: RecordingHost) {
@@ -51,12 +49,13 @@ export class PreviewRun {
       if (wasAbsent) created.add(host.nameOf({ collection, id }))
       if (isOfApp) this.inserted.add(checksumOf({ collection, id }))
     }
-    this.authorCheck = host.authorCheckOf(call)
-    defaults.check = this.authorCheck?.onWrite
+    defaults.author = host.authorCheckOf(call)
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
   }
 
-  /** D24. Call it when the run has read the draft's document. @throws ABSENT if it is another one. */
+  /**
+   * D24. Call it when the run has read the draft's document. @throws ABSENT if it is another one.
+   */
   assertCreated(): void {
     const { state } = this.host
     const { creators, target, claim } = this.call

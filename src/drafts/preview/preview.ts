@@ -248,7 +248,7 @@ export class Preview {
           )
           await running
           record.assertCreated()
-          if (record.authorCheck !== undefined) await record.authorCheck.assertMigrated()
+          if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },

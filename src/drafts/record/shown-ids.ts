@@ -53,7 +53,9 @@ export class ShownIds {
     })
   }
 
-  /** Finds the ids that these commits lack, and tells the machine. @throws The errors of the core. */
+  /**
+   * Finds the ids that these commits lack, and tells the machine. @throws The errors of the core.
+   */
   async lostBy(committed: readonly Call[]): Promise<ShownId[]> {
     let shown = committed.flatMap(call => this.of(call))
     if (shown.length > 0 && !this.documents.hasCopy) {

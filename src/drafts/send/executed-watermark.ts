@@ -7,8 +7,8 @@
  * with several drafts. Releases up to 0.3 ignore these rows, which stay true when the watermark
  * moves on. So do the gaps below it (`core-ports/serial-gaps.ts`), which release 0.4 ignores.
  *
- * The key followed by 03 has a Map from serials to `Commit.inserted`, of the latest transaction whose
- * mutators have inserted documents. A sender that has lost the answer needs it (D30).
+ * The key followed by 03 has a Map from serials to `Commit.inserted`, of the latest transaction
+ * whose mutators have inserted documents. A sender that has lost the answer needs it (D30).
  */
 
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'

@@ -189,7 +189,7 @@ export class PeerChannel implements DraftChannel {
     const call = this.callOf(draft)
     const [inserted, authorCheck] = [new Set<number>(), life.authorCheckOf(call)]
     tx.defaults.onInsert = call.isOfApp ? (collection, id) => inserted.add(checksumOf({ collection, id })) : undefined
-    tx.defaults.check = authorCheck?.onWrite
+    tx.defaults.author = authorCheck
     const takeDefaults = call.defaults.lend(tx.defaults, inheritance)
     // Decoded for each attempt, because a mutator may change what it gets.
     const argument = await life.argumentOf(draft, 'here')

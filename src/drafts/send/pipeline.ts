@@ -11,7 +11,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { AuthorCheck } from '../../database/collection-layer.ts'
+import type { AuthorCheck } from '../../database/transaction/defaults.ts'
 import { hasBase } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'

@@ -64,7 +64,7 @@ export class GuestCalls {
           `the rules of this room have no function "${name}" for guests; check the name, or add it to calls in defineRules`,
         ),
       )
-    tx.defaults.check = author?.onWrite
+    tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
     const result = await this.timed(request, tx, async () => {
       const given = decodeArgument(request.args)

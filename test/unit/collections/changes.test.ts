@@ -198,7 +198,8 @@ describe.each(Object.entries({ direct, asDraft }))('%s', (_, update) => {
 
 it.each([{ tags: [] }, { body: patch({ text: 'new' }) }])('K21 fails if a later step undoes %j', change => {
   const defaults = new TransactionDefaults()
-  defaults.check = (_name, _given, document) => void Object.assign(document as Row, block)
+  const onWrite = (_name: string, _given: unknown, document: unknown) => void Object.assign(document as Row, block)
+  defaults.author = { onWrite } as never
   const edit = updateOf(definitionOf(validators.zod.block), 'a', change, { defaults, space: '' })
   // The unknown field makes the document another object than the schema's output.
   expect(() => edit.decide({ ...block, newer: 1 })).toThrow('would not get the value')
