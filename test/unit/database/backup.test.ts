@@ -105,7 +105,10 @@ const keys = fc.array(
   fc.oneof(fc.string(), fc.double({ noNaN: true }), fc.bigInt(), fc.boolean(), fc.uint8Array({ maxLength: 5 })),
   { minLength: 1, maxLength: 3 },
 )
-const values = fc.anything({ withBigInt: true, withDate: true, withMap: true, withSet: true, withTypedArray: true })
+/** Only a part of a value can be undefined. */
+const values = fc
+  .anything({ withBigInt: true, withDate: true, withMap: true, withSet: true, withTypedArray: true })
+  .filter(value => value !== undefined)
 const contents = fc.array(fc.tuple(keys, values), { maxLength: 20 })
 
 test('what is restored equals what was saved, in both formats, plain and compressed', async () => {
