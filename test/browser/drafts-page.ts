@@ -16,12 +16,12 @@ const book: Mutator<{ seat: number; by: string }> = async (tx, { seat, by }) => 
   tx.put(['seat', seat], by)
 }
 
-const openHall = () => open({ name: 'hall', cluster, mutators: { book } })
+const openHall = (tabs?: 'shared') => open({ name: 'hall', tabs, cluster, mutators: { book } })
 let db: Awaited<ReturnType<typeof openHall>>
 
 /** Returns the error's code of a plain write: the room has not been found yet. */
-export async function start(): Promise<string> {
-  db = await openHall()
+export async function start(tabs?: 'shared'): Promise<string> {
+  db = await openHall(tabs)
   return db.put('plain', 1).then(
     () => 'written',
     error => (isHarmonyError(error) ? error.code : `${error}`),
@@ -112,4 +112,28 @@ export async function pingHolder(): Promise<boolean[]> {
   const answers: boolean[] = []
   await holder.exclusively(async () => void answers.push(await other.isHolderAlive!(20_000)))
   return [...answers, await other.isHolderAlive!(100)]
+}
+
+export const withdrawFirst = (): Promise<void> => db.drafts.current![0]!.withdraw()
+
+/** The outbox hears no other tab, as in the back/forward cache. Call it before `start`. */
+export function missChanges(): void {
+  globalThis.BroadcastChannel = class extends BroadcastChannel {
+    constructor(name: string) {
+      super(name)
+      if (name.includes('/outbox')) this.addEventListener('message', event => event.stopImmediatePropagation())
+    }
+  }
+}
+
+/** For each listed draft: `committed`, or the code of its refusal. */
+export function outcomesOnResume(): Promise<string[]> {
+  const outcomes = db.drafts.current!.map(({ committed }) =>
+    committed.then(
+      () => 'committed',
+      error => error.cause.code,
+    ),
+  )
+  document.dispatchEvent(new Event('resume'))
+  return Promise.all(outcomes)
 }

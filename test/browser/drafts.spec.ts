@@ -6,6 +6,7 @@ import { callsTo } from './page-calls.ts'
 serveTabs()
 const call = callsTo<typeof import('./drafts-page.ts')>('./drafts-page.ts')
 const tasks = callsTo<typeof import('./draft-ids-page.ts')>('./draft-ids-page.ts')
+const notes = callsTo<typeof import('./draft-authors-page.ts')>('./draft-authors-page.ts')
 
 const kept = (seat: number, by: string) => [{ seat, by }, 'kept', null]
 const refused = [{ seat: 2, by: 'a' }, 'refused', 'taken by ada']
@@ -100,4 +101,43 @@ test('OUT9 an outbox renumbers its last drafts, and tells its other users', asyn
     ['c52', 'b51'],
     ['a1', 'b51', 'c52', 'd53'],
   ])
+})
+
+test('D29, D31: a tab of the old app loses no field of the new one, also after that is closed', async ({ context }) => {
+  const tagged = (...ids: number[]) => ids.map(id => ({ id, tag: `tag ${id}` }))
+  const [old, first] = [await tab(context), await tab(context)] as [Page, Page]
+  await notes(old, 'start', 'old')
+  await notes(first, 'start', 'new')
+  for (const id of [1, 2, 3]) await notes(first, 'save', id, 'committed')
+  expect(await notes(first, 'stored')).toEqual(tagged(1, 2, 3))
+
+  await notes(first, 'stopSending')
+  for (const id of [4, 5]) await notes(first, 'save', id, 'kept')
+  await expect.poll(() => notes(old, 'pending')).toEqual(tagged(4, 5))
+  const runs = (await notes(old, 'runs')) as number
+  await first.close()
+  // More runs than drafts show that the old tab has tried, and has given up.
+  await expect.poll(() => notes(old, 'runs')).toBeGreaterThan(runs + 2)
+  expect(await notes(old, 'pending')).toEqual(tagged(4, 5))
+  expect(await notes(old, 'stored')).toHaveLength(3)
+
+  const second = await tab(context)
+  await notes(second, 'start', 'new')
+  await expect.poll(() => notes(second, 'stored')).toEqual(tagged(1, 2, 3, 4, 5))
+  await expect.poll(() => notes(old, 'pending')).toEqual([])
+})
+
+test('a tab that slept learns that its draft was withdrawn, although a later one is committed', async ({ context }) => {
+  const [other, sleeper] = [await tab(context), await tab(context)] as [Page, Page]
+  await call(sleeper, 'missChanges')
+  for (const page of [other, sleeper]) await call(page, 'start', 'shared')
+  for (const seat of [1, 3]) await call(sleeper, 'bookSeat', seat, 'a')
+  await expect.poll(() => call(other, 'drafts')).toHaveLength(2)
+  await sleeper.evaluate(() => document.dispatchEvent(new Event('freeze')))
+
+  await call(other, 'withdrawFirst')
+  await call(await tab(context), 'found', 2)
+  await expect.poll(() => call(other, 'drafts')).toEqual([])
+  expect(await call(sleeper, 'drafts')).toEqual([kept(1, 'a'), kept(3, 'a')])
+  expect(await call(sleeper, 'outcomesOnResume')).toEqual(['ABORTED', 'committed'])
 })

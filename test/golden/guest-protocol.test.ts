@@ -6,9 +6,11 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { hexDecode, hexEncode } from '../../src/base/hex.ts'
 import { levelRefusal } from '../../src/base/levels.ts'
+import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
 import { noAccess } from '../../src/sync/protocol/access.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../src/sync/protocol/answers.ts'
 import { Chunks } from '../../src/sync/protocol/chunks.ts'
+import { decodeRecord, draftIds, encodeRecord } from '../../src/sync/protocol/draft-ids.ts'
 import {
   errorAnswer,
   ForGuest,
@@ -67,6 +69,32 @@ test('handshake options keep their bytes', () => {
   const token = Uint8Array.of(7, 8)
   expect(hexEncode(withHandshakeOptions(features, token))).toBe(sample)
   expect(handshakeOptionsIn(hexDecode(sample!)!)).toEqual({ requested: features, token })
+})
+
+test.each([undefined, encodeValue('done')])('an answer with inserted documents keeps its bytes (%#)', result => {
+  const answer = { type: 'written', version: 9, inserted: [5, 2 ** 48 - 1], result } as const
+  const message = { type: 'answer', number: 1, answer } as const
+  const sample = `19010205ffffffffffff3f09${result ? hexEncode(result) : ''}`
+  expect(hexEncode(encodeHostMessage(message))).toBe(sample)
+  expect(decodeHostMessage(hexDecode(sample)!)).toEqual(message)
+})
+
+describe('the record of a draft', () => {
+  test.each([
+    [{}, []],
+    [{ fields: true }, [true]],
+    [{ fields: false, creator: 2 ** 50 }, [false, 2 ** 50]],
+    [{ fields: Uint8Array.of(1, 2) }, [Uint8Array.of(1, 2)]],
+  ])('has %o after the two parts of release 0.5', (more, parts) => {
+    const record = { hasMutator: true, writes: [], ...more }
+    const sample = encodeValue([true, [], ...parts])
+    expect(encodeRecord(record, draftIds('ada', '00', 1, 'content'))).toEqual(sample)
+    expect(decodeRecord(sample)).toEqual(record)
+  })
+
+  test.each([[['fields']], [[true, 'creator']]])('is not read with the parts %j', parts => {
+    expect(decodeRecord(encodeValue([true, [], ...parts]))).toBeUndefined()
+  })
 })
 
 describe('frames', () => {

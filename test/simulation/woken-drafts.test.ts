@@ -24,10 +24,11 @@ async function asleep() {
     return db
   }
   const outbox: Outbox = { ...(await openOutbox()), exclusively: () => new Promise(() => {}) }
-  const draft = (await tab(follower!, outbox)).mutate.put('a')
+  const db = await tab(follower!, outbox)
+  const draft = db.mutate.put('a')
   await cluster.run(draft.kept)
   cluster.isolate(follower!.name)
-  return { cluster, draft, outbox, openOther: async () => tab(leader!, await openOutbox()) }
+  return { cluster, db, draft, outbox, openOther: async () => tab(leader!, await openOutbox()) }
 }
 
 test.each([0, 20_000])('a committed draft is not taken for withdrawn by a peer that lags for %i ms', async lagMs => {
@@ -46,5 +47,19 @@ test('a draft that no tab has sent counts as withdrawn without a quorum', async 
   await cluster.run(async () => outbox.remove((await outbox.drafts())[0]!, undefined))
   outbox.onChange({ type: 'missed' })
   await cluster.advance(100)
+  expect(draft).toMatchObject({ state: 'refused', code: 'ABORTED' })
+})
+
+test('a withdrawn draft is not taken for committed when the watermark has passed it', async () => {
+  const { cluster, db, draft, outbox, openOther } = await asleep()
+  const later = db.mutate.put('b')
+  await cluster.run(later.kept)
+  await cluster.run(async () => outbox.remove((await outbox.drafts())[0]!, undefined))
+  const other = await openOther()
+  cluster.heal()
+  await cluster.advance(1000)
+  expect(await cluster.run(Promise.all([other.get('a'), other.get('b')]))).toEqual([undefined, 1])
+  outbox.onChange({ type: 'missed' })
+  await cluster.run(later.committed)
   expect(draft).toMatchObject({ state: 'refused', code: 'ABORTED' })
 })

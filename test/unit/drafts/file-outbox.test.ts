@@ -35,6 +35,22 @@ describe('an outbox in a file', () => {
     expect((await second.add(call(5))).serial).toBe(4)
   })
 
+  it.each([0, 100])('keeps the author of a renumbered draft while %i others come and go', async others => {
+    const directory = createMemoryDirectory()
+    const outbox = await open(directory)
+    const signed = { ...call(1), author: Uint8Array.of(7, 8) }
+    const defaults = { revision: 1, bytes: Uint8Array.of(9) }
+    await outbox.keepDefaults(await outbox.add(signed), defaults)
+    await outbox.add(call(2))
+    await outbox.renumber(1, 50)
+    for (let n = 0; n < others; n++) await outbox.remove(await outbox.add(call(n, 10_000)), '1')
+    await outbox.close()
+    expect(await (await open(directory)).drafts()).toEqual([
+      { ...signed, serial: 51, defaults },
+      { ...call(2), serial: 52 },
+    ])
+  })
+
   it('keeps the code of a refusal when it drops what is out of date', async () => {
     const directory = createMemoryDirectory()
     const outbox = await open(directory)

@@ -13,20 +13,21 @@ import { isDerivable } from '../../../src/sync/protocol/draft-ids.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const draft = (id: string) => ({ id, mutator: 'add', args: encodeValue(id) })
+const signed = { ...draft('b'), author: Uint8Array.of(8, 9) }
 
-it('OUT9 keeps order and defaults over a restart, also for drafts that are added meanwhile', async () => {
+it('OUT9 keeps order, defaults and author over a restart, also for drafts that are added meanwhile', async () => {
   const directory = createMemoryDirectory()
   const key = encryptionFrom(new Uint8Array(32), random)
   const open = async () => new EncryptedOutbox(await openFileOutbox(directory, random), key)
   const outbox = await open()
   const defaults = { revision: 1, bytes: Uint8Array.of(7) }
   await outbox.add(draft('a'))
-  await outbox.keepDefaults(await outbox.add(draft('b')), defaults)
+  await outbox.keepDefaults(await outbox.add(signed), defaults)
   const [, renumbered] = await Promise.all([outbox.add(draft('c')), outbox.renumber(2, 50), outbox.add(draft('d'))])
   await outbox.close()
   const found = await (await open()).drafts()
   expect(found.map(({ id, serial }) => id + serial)).toEqual(['a1', 'b51', 'c52', 'd53'])
-  for (const one of [found[1], renumbered[0]]) expect(one).toEqual({ ...draft('b'), serial: 51, defaults })
+  for (const one of [found[1], renumbered[0]]) expect(one).toEqual({ ...signed, serial: 51, defaults })
 })
 
 it.each([

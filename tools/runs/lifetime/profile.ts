@@ -17,6 +17,8 @@ export interface OutboxUser {
 interface Shared {
   readonly file: Promise<Outbox>
   readonly users: Map<Outbox, Clock>
+  /** Only a page that slept asks for these, so they need not outlive the process. */
+  readonly dropped: string[]
 }
 
 export class Profile {
@@ -80,10 +82,11 @@ export class Profile {
         ),
       remove: (draft, version, result, inserted) =>
         call(
-          () => file.remove(draft, version),
+          () => file.remove(draft, version).then(() => void (version === undefined && shared.dropped.push(draft.id))),
           () => ({ type: 'removed', id: draft.id, version, result, inserted }),
         ),
       drafts: () => call(() => file.drafts()),
+      dropped: () => call(async () => [...shared.dropped]),
       keepDefaults: (...given) => call(() => file.keepDefaults(...given)),
       attempted: () => call(() => file.attempted()),
       noteAttempt: serial => call(() => file.noteAttempt(serial)),
@@ -107,7 +110,7 @@ export class Profile {
     const { process } = this
     if (!process.running) process.restart()
     const file = openFileOutbox(process.directory, process.platform.random, undefined, name)
-    const shared = { file, users: new Map() }
+    const shared = { file, users: new Map(), dropped: [] }
     this.outboxes.set(name, shared)
     file.catch(() => this.outboxes.delete(name))
     return shared
