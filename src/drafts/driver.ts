@@ -25,7 +25,7 @@ import { builtInMutators, parseBuiltIn } from './format/built-in.ts'
 import { codeOf } from './format/refusal.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { Call, type CallHost } from './life/call.ts'
-import { byDocument, dependentsOf, mayHaveDependents, step, withdrawal } from './life/machine.ts'
+import { byDocument, dependentsOf, mayHaveDependents, step, unknownCreators, withdrawal } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
 import { type Decision, type Effect, type Input, type Refusal, State, type Trace } from './life/state.ts'
 import { encodeAuthor } from './outbox/author.ts'
@@ -69,6 +69,8 @@ const shownMs = 3_000
 const closingMs = 2_000
 /** It does not grow, because a veto is lost if the page ends before it is stored. */
 const retryMs = 1_000
+/** A busy tab has told the others what it has stored after this time. */
+const newsMs = 5_000
 /** D31 */
 const authorMs = 3_000
 
@@ -201,6 +203,10 @@ export class DraftDriver implements SentDrafts {
         return this.holdups.onHeld(effect.draft, effect.hold)
       case 'await author':
         return this.after(authorMs, () => this.dispatch({ type: 'author late', draft: effect.draft }))
+      case 'await news':
+        return this.after(newsMs, () => this.dispatch({ type: 'news late', drafts: effect.drafts }))
+      case 'read again':
+        return this.options.outbox.onChange({ type: 'missed' })
       case 'await opening':
         return this.awaitOpening(effect.name)
       case 'lock':
@@ -349,8 +355,17 @@ export class DraftDriver implements SentDrafts {
   async onRead(drafts: readonly StoredDraft[]): Promise<void> {
     const { drafts: calls, ofApp } = this.state
     for (const draft of drafts) this.find(draft, 'read')
+    const creators = unknownCreators(this.state, drafts)
+    if (creators.size > 0) await this.findFailed(creators)
     if (ofApp.size === 0 || drafts.every(({ id }) => calls.get(id)?.isOwn)) return
     for (const draft of await this.options.outbox.drafts()) calls.get(draft.id)?.defaults.read(draft.defaults)
+  }
+
+  /** D24: a draft may have been added after the dependents of its creator were refused. */
+  private async findFailed(ids: ReadonlySet<string>): Promise<void> {
+    const { outbox } = this.options
+    for (const draft of await outbox.drafts()) if (ids.has(draft.id)) this.find(draft, 'heard')
+    for (const id of (await outbox.dropped?.()) ?? []) if (ids.has(id)) this.dispatch({ type: 'dropped', id })
   }
 
   async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {

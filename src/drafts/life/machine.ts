@@ -8,7 +8,8 @@
  *   queued     it waits in the outbox; `gate` says for what          sent, or another tab decides it
  *   sent       this tab waits for its outcome                        answered; queued without one
  *   answered   its dependents are refused, then its outcome stored   committed, refused, queued
- *   missing    it left the outbox while this tab slept               committed, refused
+ *   unheard    another tab has decided it, and has not said how yet  committed, refused, missing
+ *   missing    it left the outbox, and no message came               committed, refused
  *   committed  it is listed until live results show its commit
  *   refused    it is listed until it is dismissed
  *
@@ -21,6 +22,7 @@
  *     unconfirmed     its tab may yet refuse it (D23, D25)           that tab has decided, or ends
  *     offline         no quorum, no host, or a merge is running      the cluster can write
  *     paused          this tab wants the lock for other work         that work is done
+ *     behind          it needs a draft that another tab has decided  this tab knows the outcome
  *     author          another tab has called this mutator (D31)      that tab sends it, or after 3 s
  *     creator         the host could not be told to skip it (D24)    its creator is decided
  *     generated id    it names an id that may get lost (D23)         that id's draft is decided
@@ -28,8 +30,10 @@
  *   doomed            an earlier outcome refuses it                  its refusal is stored
  *   ready             another tab has the outbox lock                that tab has no more to send
  *                     the window of drafts in flight is full         an answer comes
- *                     its last attempt has failed, as by a rate      the backoff of at most 30 s
- *                     limit, a full room or an older schema          ends (`../send/sender.ts`)
+ *                     its last attempt has failed, as by a rate      a retry succeeds; they are at
+ *                     limit, a full room, a failing outbox or        most 30 s apart
+ *                     another user's login                           (`../send/sender.ts`)
+ *                     this tab's schema is too old for it (D29)      a newer tab sends it
  *
  * D18  A draft is kept only when its base is. A draft stores its base unless that follows from the
  *      waiting drafts before it, and a draft that leaves passes its base on to the next one.
@@ -131,9 +135,27 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
   if (draft.isOwn && state.user === 'pending') return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
   if (state.pauses > 0) return 'paused'
+  if (isBehind(state, draft)) return 'behind'
   // D13: a database that closes cannot wait.
   return draft.runner !== 'any' && state.database === 'open' ? 'author' : undefined
 }
+
+/** The outbox lock may come before the messages of its last holder, which may refuse the draft. */
+function isBehind({ unclear }: View, draft: Life): boolean {
+  for (const one of unclear) {
+    if (!isDecided(one) && draft.creators.includes(one.id)) return true
+    if (one.shownIds.some(id => id.isDrawnAgain && draft.names.has(id.name))) return true
+  }
+  return false
+}
+
+/** The creators of these drafts of which only the outbox can tell whether they have failed. */
+export const unknownCreators = (state: View, drafts: readonly StoredDraft[]): Set<string> =>
+  new Set(
+    drafts
+      .flatMap(({ id }) => state.drafts.get(id)?.creators ?? [])
+      .filter(id => state.drafts.get(id)?.stored === undefined && !state.past.has(id)),
+  )
 
 /** Why the outcomes so far refuse the draft. That is only likely while `unsettled` is above 0. */
 function doomOf(state: View, draft: Life): Refusal | undefined {
@@ -259,6 +281,10 @@ class Turn<D extends Life> {
         return this.onShown(input.drafts)
       case 'dropped':
         return this.drop(input.id)
+      case 'not found':
+        return this.onNotFound(input.drafts.filter(({ phase }) => phase.type === 'queued'))
+      case 'news late':
+        return this.onNewsLate(input.drafts.filter(({ phase }) => phase.type === 'unheard'))
       case 'missed':
         return this.onMissed(input.drafts)
       case 'traced':
@@ -427,7 +453,7 @@ class Turn<D extends Life> {
   /** Another tab may have decided the draft, if this one was frozen while it was sending. */
   private move(id: string, phase: Life['phase']): void {
     const draft = this.state.drafts.get(id)
-    if (draft === undefined || isDecided(draft) || draft.phase.type === 'missing') return
+    if (draft === undefined || isDecided(draft) || this.state.unclear.has(draft)) return
     draft.phase = phase
     if (phase.type !== 'answered') this.effects.push({ type: 'sending', draft })
   }
@@ -458,6 +484,8 @@ class Turn<D extends Life> {
       else if (draft.phase.type === 'refused') this.unlist(draft)
       if (draft === undefined || isDecided(draft)) continue
       draft.phase = { type: 'committed', outcome, isReadable }
+      if (!isReadable && draft.shownIds.some(id => id.isDrawnAgain)) state.unclear.add(draft)
+      else this.clarify(draft)
       state.seenUpTo = Math.max(state.seenUpTo, draft.stored?.serial ?? 0)
       drafts.push(draft)
       if (outcome.version > version) version = outcome.version
@@ -516,6 +544,7 @@ class Turn<D extends Life> {
     if (run) this.effects.push({ type: 'take base out', draft, run })
     else this.passBasesOn([draft])
     draft.phase = { type: 'refused', outcome: refusal }
+    this.clarify(draft)
     this.effects.push({ type: 'refused', draft, refusal, isNews: refusal !== withdrawal })
     this.leave(draft)
   }
@@ -529,10 +558,32 @@ class Turn<D extends Life> {
     this.unlist(draft)
   }
 
+  private loseTrack(drafts: readonly D[], type: 'unheard' | 'missing'): void {
+    for (const draft of drafts) {
+      draft.phase = { type }
+      this.state.unclear.add(draft)
+    }
+  }
+
+  private clarify(draft: D): void {
+    if (this.state.unclear.delete(draft)) this.effects.push({ type: 'wake' })
+  }
+
+  /** Only the message has the result of a commit, so it is worth waiting for. */
+  private onNotFound(drafts: readonly D[]): void {
+    this.loseTrack(drafts, 'unheard')
+    if (drafts.length > 0 && this.state.database === 'open') this.effects.push({ type: 'await news', drafts })
+  }
+
+  /** The tab that has decided them may have ended before it could say so. The read may fail. */
+  private onNewsLate(drafts: readonly D[]): void {
+    if (drafts.length > 0) this.effects.push({ type: 'read again' }, { type: 'await news', drafts })
+  }
+
   private onMissed(gone: readonly D[]): void {
     for (const { id, phase } of gone) if (phase.type === 'refused') this.drop(id)
     const drafts = gone.filter(draft => !isDecided(draft) && draft.phase.type !== 'missing')
-    for (const draft of drafts) draft.phase = { type: 'missing' }
+    this.loseTrack(drafts, 'missing')
     if (drafts.length > 0) this.effects.push({ type: 'trace', drafts, where: 'here', isRetry: false })
   }
 
@@ -568,6 +619,7 @@ class Turn<D extends Life> {
   private unlist(draft: D): void {
     this.state.drafts.delete(draft.id)
     this.state.listed.delete(draft)
+    this.clarify(draft)
   }
 
   /** Adds the draft to the indexes, or moves it to the place of its serial. */

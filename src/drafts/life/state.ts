@@ -53,7 +53,7 @@ export interface ShownId extends DocumentRef {
 }
 
 export type Phase =
-  | { readonly type: 'storing' | 'queued' | 'sent' | 'missing' }
+  | { readonly type: 'storing' | 'queued' | 'sent' | 'unheard' | 'missing' }
   | { readonly type: 'answered'; readonly outcome: Outcome }
   /** `isReadable`: the reads of this tab see the commit. */
   | { readonly type: 'committed'; readonly outcome: Commit; readonly isReadable: boolean }
@@ -110,6 +110,7 @@ export type Hold =
   | 'unconfirmed'
   | 'offline'
   | 'paused'
+  | 'behind'
   | 'author'
   | 'creator'
   | 'generated id'
@@ -136,6 +137,8 @@ export class State<D extends Life> {
   readonly ofApp = new Set<D>()
   /** The own drafts that may need a veto, until that is ruled out or stored. */
   readonly suspects = new Set<D>()
+  /** Other tabs have decided these, and this one does not know how, or cannot read that yet. */
+  readonly unclear = new Set<D>()
   /** How many drafts have a creator that is only likely, and how many lookups of ids run. */
   unsettled = 0
 
@@ -170,6 +173,10 @@ export type Input<D> =
   | { readonly type: 'committed elsewhere'; readonly commits: readonly (Commit & { readonly id: string })[] }
   /** It has left the outbox without a commit: it was withdrawn, or dismissed. */
   | { readonly type: 'dropped'; readonly id: string }
+  /** The sender has found that they no longer wait in the outbox. */
+  | { readonly type: 'not found'; readonly drafts: readonly D[] }
+  /** The time of the effect `await news` is over. */
+  | { readonly type: 'news late'; readonly drafts: readonly D[] }
   /** They have left the outbox while this tab could not hear that. */
   | { readonly type: 'missed'; readonly drafts: readonly D[] }
   /** `found` is undefined if the read has failed. */
@@ -200,14 +207,14 @@ export type Effect<D> =
   | { readonly type: 'refused'; readonly draft: D; readonly refusal: Refusal; readonly isNews: boolean }
   /** Answer with `shown` when live results have this version. */
   | { readonly type: 'show'; readonly drafts: readonly D[]; readonly version: string; readonly isReadable: boolean }
-  | { readonly type: 'store vetoes' | 'retry vetoes'; readonly drafts: readonly D[] }
+  | { readonly type: 'store vetoes' | 'retry vetoes' | 'await news'; readonly drafts: readonly D[] }
   | { readonly type: 'trace'; readonly drafts: readonly D[]; readonly where: Trace['where']; readonly isRetry: boolean }
   | { readonly type: 'look up'; readonly ids: readonly ShownId[] }
   | { readonly type: 'lost id named'; readonly id: ShownId }
   | { readonly type: 'held'; readonly draft: D; readonly hold: Hold }
   | { readonly type: 'await author'; readonly draft: D }
   | { readonly type: 'await opening'; readonly name: string }
-  | { readonly type: 'lock' | 'unlock' | 'wake' }
+  | { readonly type: 'lock' | 'unlock' | 'wake' | 'read again' }
 
 export interface Machine<D extends Life> {
   readonly state: Readonly<State<D>>

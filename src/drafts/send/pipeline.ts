@@ -162,10 +162,15 @@ export class Pipeline {
   private async read(): Promise<void> {
     this.isWoken = false
     const after = this.queue.at(-1)?.serial ?? 0
+    const expected = after > 0 ? [] : [...this.host.life.state.undecided.added].filter(({ stored }) => stored)
     const found = await this.host.outbox.drafts(after)
     const known = this.queue.length
     for (const draft of found) if (draft.reason === undefined && draft.serial > after) this.queue.push(draft)
-    await this.host.life.onRead(this.queue.slice(known))
+    const read = this.queue.slice(known)
+    const ids = new Set(read.map(({ id }) => id))
+    const gone = expected.filter(({ id }) => !ids.has(id))
+    if (gone.length > 0) this.host.life.dispatch({ type: 'not found', drafts: gone })
+    await this.host.life.onRead(read)
   }
 
   /** The status of the first draft, unless that is in flight. */
