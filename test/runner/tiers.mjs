@@ -37,8 +37,8 @@ export const split = {
     extended: `
       *mutations bench/storage checkers/list-append collections/many collections/query-phases
       collections/sorted-model collections/words-spellings database/backup database/contended-keys
-      demo/city-records drafts/schema-changes life/exploration mesh/nostr platform/store-place
-      simulation/diagram storage/page-store-damage storage/shared-writer sync/machine`,
+      demo/city-records drafts/life/exploration drafts/schema-changes life/exploration mesh/nostr
+      platform/store-place simulation/diagram storage/page-store-damage storage/shared-writer sync/machine`,
   },
   conformance: { extended: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
   package: { extended: 'bundlers doc-comments examples git-url image linked rule-types traces' },
