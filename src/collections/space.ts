@@ -47,7 +47,7 @@ export class CollectionSpace {
   readonly changes: ChangedDocuments
   readonly live: SpaceAccess['live']
   readonly transaction: SpaceAccess['transaction']
-  readonly earlierDrafts: SpaceAccess['earlierDrafts']
+  readonly amongDrafts: SpaceAccess['amongDrafts']
   private readonly requireLevel: SpaceAccess['requireLevel']
   private readonly shown = new Map<Definition, LiveCollection>()
   /** The write under way that creates a collection. All others would conflict with it. */
@@ -65,7 +65,7 @@ export class CollectionSpace {
   private readonly outdated = new Set<string>()
 
   constructor(
-    { name, core, source, live, transaction, earlierDrafts, requireLevel, isPreview = false }: SpaceAccess,
+    { name, core, source, live, transaction, amongDrafts, requireLevel, isPreview = false }: SpaceAccess,
     definitions: readonly Definition[],
     onEvent: (event: DatabaseEvent) => void,
     builds: boolean,
@@ -79,7 +79,7 @@ export class CollectionSpace {
     this.source = source
     this.live = live
     this.transaction = transaction
-    this.earlierDrafts = earlierDrafts
+    this.amongDrafts = amongDrafts
     this.requireLevel = requireLevel
     // Previews run again and again, and the sender meets the same errors.
     this.onEvent = isPreview ? () => {} : onEvent

@@ -96,6 +96,13 @@ export interface DraftedWriter {
   drafted(write: DraftedWrite, argument: unknown): Promise<unknown>
 }
 
+/** The place of a write among the drafts that may touch its collection. */
+export interface AmongDrafts {
+  /** Resolves when those are decided, or held by a full room. Undefined if there are none. */
+  readonly earlier: Promise<unknown> | undefined
+  admitLater(): void
+}
+
 /** What the keys of collections stand for, by one catalog. */
 export interface RowLayout {
   isDocument(key: Uint8Array): boolean
@@ -162,7 +169,7 @@ export interface SpaceAccess {
   live(id: string, open: OpenLive, first: () => unknown, about?: LiveCall): LiveResult
   readonly transaction: KeySpace['transaction']
   /** As in `LayersAbove`. */
-  earlierDrafts(collection: string): Promise<unknown> | undefined
+  amongDrafts(collection: string): AmongDrafts | undefined
   /** See `requireLevelIn`. */
   readonly requireLevel: RequireLevel
   /** Nothing that is written here is kept, so no index is built. */

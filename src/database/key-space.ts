@@ -132,7 +132,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       source: this,
       requireLevel: this.requireLevel,
       transaction: (fn, options) => this.transaction(fn, options),
-      earlierDrafts: collection => this.layers.earlierDrafts?.(spaceRefOf(this).name, collection),
+      amongDrafts: collection => this.layers.amongDrafts?.(spaceRefOf(this).name, collection),
       live: (id, open, first, about) =>
         this.liveResults().get(id, { open, about }, this.layers.hasDrafts?.() ? undefined : first),
     })

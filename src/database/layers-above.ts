@@ -3,7 +3,7 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import type { Random } from '../platform.ts'
 import type { OpenSpool } from './backup/spool.ts'
-import type { CollectionLayer, DeclaredCollection } from './collection-layer.ts'
+import type { AmongDrafts, CollectionLayer, DeclaredCollection } from './collection-layer.ts'
 import type { StartLive } from './live-query-registry.ts'
 import type { ReadFallback } from './reader.ts'
 import type { TransferLayer } from './transfers.ts'
@@ -18,11 +18,8 @@ export interface LayersAbove<C = unknown> {
   readonly live?: StartLive
   /** Whether live results show more than there is. */
   readonly hasDrafts?: () => boolean
-  /**
-   * Resolves when the present drafts that may touch this collection are decided, or held by a full
-   * room. Undefined if there are none.
-   */
-  readonly earlierDrafts?: (space: string, collection: string) => Promise<unknown> | undefined
+  /** For a write by query. */
+  readonly amongDrafts?: (space: string, collection: string) => AmongDrafts
   /** If the database was opened with `offline`. */
   readonly fallback?: ReadFallback | undefined
   /** The database goes on with an unfinished merge by itself, and reports its errors here. */

@@ -128,7 +128,7 @@ export class Drafts implements Live<readonly Draft[]> {
     const { core, offline } = this.options
     const layers = {
       ...given,
-      earlierDrafts: this.driver.sender.earlier.wait,
+      amongDrafts: this.driver.sender.queries.enter,
       ...(offline === true && { fallback: new OfflineReads(core) }),
     }
     const { live } = layers

@@ -191,6 +191,19 @@ describe('D29', () => {
     expect(await send()).toEqual(['VALIDATION'])
   })
 
+  const maps = {
+    zod: (isNew: boolean) =>
+      z.object({ id, map: z.record(z.string(), z.object({ text, ...(isNew && { tag: text }) })) }),
+    valibot: (isNew: boolean) =>
+      v.object({ id: v.number(), map: v.record(v.string(), isNew ? v.object({ tag: v.string() }) : v.object({})) }),
+  }
+  for (const [name, schemaOf] of Object.entries(maps))
+    story('guest', `the fields in the values of a map count: ${name}`, release(schemaOf(false)), async ({ open }) => {
+      const { db, send } = await open(release(schemaOf(true)))
+      for (const value of [{ tag: 'new' }, { undeclared: true }]) db.mutate.save({ id: 1, map: { value } } as AnyNote)
+      expect(await send()).toEqual(['VALIDATION', 'ok'])
+    })
+
   story('guest', 'an older host refuses a new field that an older tab sends', first, async ({ open, sleep }) => {
     const [older, newer] = [await open(first), await open(widest)]
     newer.db.mutate.save({ id: 1, tag: 'new' })
@@ -246,6 +259,49 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       expect(await (await given.open()).send()).toEqual(['VALIDATION', 'ok'])
     },
   )
+
+  story(
+    kind,
+    'K31 drafts and writes by query keep their order, whichever tab sends',
+    first,
+    async ({ open, stored }) => {
+      await stored.put({ id: 0 })
+      const [other, { db, send }] = [await open(), await open()]
+      void other.send()
+      void send()
+      const calls = [1, 2, 3].flatMap(id => [
+        db.draft.notes.insert({ id }).committed,
+        db.collections.notes.deleteMany({}),
+      ])
+      await db.draft.notes.insert({ id: 4 }).committed
+      expect((await Promise.all(calls)).filter(one => 'count' in one)).toEqual([
+        { count: 2 },
+        { count: 1 },
+        { count: 1 },
+      ])
+      expect(await stored.find()).toEqual([{ id: 4 }])
+    },
+  )
+
+  story(kind, 'D29 the removal of a renamed field is refused', renamed, async ({ open, quit, stored }) => {
+    const { db } = await open(first)
+    await stored.put({ id: 1, text: 'old' })
+    db.mutate.edit({ id: 1, body: undefined })
+    db.mutate.edit({ id: 1, colour: undefined })
+    await db.mutate.save({ id: 1, body: undefined }).kept
+    await quit(db)
+    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok'])
+  })
+
+  story(kind, 'D30 an edit that is made before the first preview has a claim, too', first, async ({ open, stored }) => {
+    await stored.put({ id: 1 })
+    const { db, show, send } = await open()
+    db.mutate.file(['a'])
+    db.draft.notes.delete(2)
+    await show()
+    await stored.put({ id: 2 })
+    expect(await send()).toEqual(['ok', 'ABSENT'])
+  })
 
   const bodiesOf = (notes: readonly AnyNote[]) => notes.map(({ body }) => body)
   for (const way of ['at once', 'after a reload', 'by another tab', 'after a lost answer'])

@@ -12,7 +12,9 @@ import { Profile } from '../../tools/runs/lifetime/profile.ts'
 
 const collections = { notes: collection({ key: 'id', schema: z.object({ id: z.number(), text: z.string() }) }) }
 
-/** The tab has inserted a note and edited it. It hears no other tab, and sends only after `allow`. */
+/**
+ * The tab has inserted a note and edited it. It hears no other tab, and sends only after `allow`.
+ */
 async function scene() {
   const cluster = simulate('unheard')
   const [peer] = await cluster.peers(1)

@@ -6,16 +6,23 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { AuthorCheck } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, type Path } from '../format/values.ts'
+import { fieldOf, isRecord, type Path } from '../format/values.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { fieldsOf } from '../schema/field-tree.ts'
 import type { Stripped } from './former-fields.ts'
 import { loadOverMigration } from './loaded.ts'
 import { missingIn } from './unknown-fields.ts'
 
 /** A guest chooses the argument, and each of these fields is looked up in all collections. */
 const strippedMax = 256
+
+/** The fields that an update removes. */
+const removedIn = (given: unknown, path: Path = []): Path[] =>
+  given === undefined
+    ? [path]
+    : isRecord(given)
+      ? Object.keys(given).flatMap(name => removedIn(given[name], [...path, name]))
+      : []
 
 export class AuthorFields implements AuthorCheck {
   private readonly definitions: readonly Definition[]
@@ -34,10 +41,13 @@ export class AuthorFields implements AuthorCheck {
     if (definition === undefined) return
     const results = [document as Fields]
     this.written.get(collection)?.push(...results)
-    this.note(definition, given, missingIn(document, given, true), results)
-    // It stores the value under its former name, where the app no longer looks.
-    if (fieldsOf(definition).passesUndeclared && definition.version > 1)
-      this.note(definition, given, missingIn(stored ?? {}, given, true), results, definition.version - 1)
+    const paths = missingIn(document, given, true)
+    if (definition.version > 1 && this.isOlder(collection)) {
+      if (stored !== undefined) paths.push(...removedIn(given))
+      // A loose schema stores the value under its former name, where the app no longer looks.
+      paths.push(...missingIn(stored ?? {}, given, true))
+    }
+    this.note(definition, given, paths, results)
   }
 
   isOlder(collection: string): boolean {
@@ -71,7 +81,7 @@ export class AuthorFields implements AuthorCheck {
     const field = `"${unknown.paths[0]!.join('.')}" of "${unknown.definition.name}"`
     throw new HarmonyError(
       'VERSION_MISMATCH',
-      `it writes the field ${field}, which the schema here lacks; update the app`,
+      `it writes the field ${field}, which the schema here lacks; update the app, or raise the collection's version if the field was removed`,
     )
   }
 
@@ -80,10 +90,9 @@ export class AuthorFields implements AuthorCheck {
     if (older.length > 0) await (await loadOverMigration()).assertConverted(older)
   }
 
-  private note(definition: Definition, given: unknown, among: Path[], results: Fields[], versionMax?: number): void {
+  private note(definition: Definition, given: unknown, among: Path[], results: Fields[]): void {
     const paths = among.filter(path => this.declared.isUnknownTo(definition, path))
     const version = paths[0] && this.declared.versionAt(definition, paths[0])
-    if (version !== undefined && version <= (versionMax ?? version))
-      this.stripped.push({ definition, version, given: given as Fields, paths, results })
+    if (version !== undefined) this.stripped.push({ definition, version, given: given as Fields, paths, results })
   }
 }

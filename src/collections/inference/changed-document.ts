@@ -11,8 +11,9 @@ import { fieldOf, isRecord, isSame, type Path, valueAt } from '../format/values.
 import { type DefaultsIn, validatedChange } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { assertNoPaths } from '../schema/dotted-names.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
-import { drawnIn, parsersAt, withStripped } from '../schema/parts.ts'
+import { drawnIn, hasFallback, parsersAt, withStripped } from '../schema/parts.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { probed, type Steps, validated } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
@@ -135,6 +136,11 @@ function* settled(update: Update): Steps<Fields | undefined> {
     if (passed === undefined && output !== undefined && before !== undefined) reset.push(one)
     const kind = kindOf(one)
     if (passed === undefined || (kind === undefined && place.length === 1)) continue
+    // The field's own schema makes nothing of the value, as of an empty text in a form.
+    if (output === undefined && kind === undefined && fieldsOf(definition).schemasAt(place, input).length > 0) {
+      corrected.set(one, undefined)
+      continue
+    }
     if (output === undefined)
       throw refusal(definition, place, 'is not in the schema; check the name, and reach a nested field with patch()')
     if (isSame(value, output)) continue
@@ -191,9 +197,14 @@ function* withoutParsed(update: Update, { place, passed, value }: Named): Steps<
     for (const [i, output] of outputs.entries()) {
       if (output === undefined) continue
       const whole = withStripped(output, missed[i])
+      const isStored = present.has(output) || known.has(whole)
+      if (isStored && (yield* hasFallback(parse, missed[i], output))) {
+        if (isRecord(output)) doubts[i] ??= 'has a value that the schema replaces'
+        continue
+      }
       removed.add(output)
       sought.add(whole)
-      if (present.has(output) || known.has(whole)) found.add(i)
+      if (isStored) found.add(i)
       else if (drawnIn(missed[i], output, second[i]).length > 0) doubts[i] ??= 'lacks a value that the schema generates'
     }
     for (const [i, element] of elements.entries()) if (sought.has(element)) removed.add(before[i])

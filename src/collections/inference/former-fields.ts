@@ -34,6 +34,7 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
       const field = `${definition.name}.${placeOf(path).join('.')}`
       const places = known.get(field) ?? (await placesOf(probes, input, path))
       const isStored = (place: Place): boolean =>
+        (valueAt(given, path) ?? valueAt(given, place)) === undefined ||
         [given, ...results].some(one => isSame(valueAt(meant, place), valueAt(one, place)))
       if (places === undefined || !places.every(isStored))
         throw probes.refusal(`writes the former field "${path.join('.')}"; let its mutator convert the argument`)

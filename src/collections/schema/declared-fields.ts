@@ -2,6 +2,9 @@
  * The fields that a page declares, for a host or a tab that runs functions for it (K15, D29).
  *
  *   { varint checksum of the collection and path | varint version of the schema }…
+ *
+ * The list begins as that of release 0.5. The fields of variants and maps that it lacks follow
+ * after a pair of zeros.
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import type { Path } from '../format/values.ts'
@@ -15,16 +18,15 @@ const laterChecksumOf = ({ name }: Definition, path: Path): number => digestOf([
 
 export function encodeFields(definitions: readonly Definition[]): Uint8Array {
   const writer = new ByteWriter(256)
+  const later: [checksum: number, version: number][] = []
   for (const one of definitions) {
-    const checksums = new Set(
-      fieldsOf(one)
-        .places()
-        .map(place => checksumOf(one, place)),
-    )
-    for (const place of fieldsOf(one).allPlaces())
-      if (!checksums.has(checksumOf(one, place))) checksums.add(laterChecksumOf(one, place))
+    const tree = fieldsOf(one)
+    const checksums = tree.places().map(place => checksumOf(one, place))
     for (const checksum of checksums) writer.varint(checksum).varint(one.version)
+    for (const place of tree.allPlaces())
+      if (!checksums.includes(checksumOf(one, place))) later.push([laterChecksumOf(one, place), one.version])
   }
+  for (const number of later.length === 0 ? [] : [0, 0, ...later.flat()]) writer.varint(number)
   return writer.finish()
 }
 
@@ -49,7 +51,10 @@ export class DeclaredFields {
         if (!reader.failed) this.versions.set(checksum, version)
       }
     }
-    return this.versions.get(checksumOf(definition, path)) ?? this.versions.get(laterChecksumOf(definition, path))
+    return (
+      this.versions.get(checksumOf(definition, path)) ??
+      this.versions.get(laterChecksumOf(definition, fieldsOf(definition).generalized(path)))
+    )
   }
 
   /** Whether the page declares the field, and this definition does not. */
@@ -59,6 +64,6 @@ export class DeclaredFields {
       const places = [...fieldsOf(definition).places(), ...fieldsOf(definition).allPlaces()]
       known.set(definition, new Set(places.map(place => checksumOf(definition, place))))
     }
-    return !known.get(definition)!.has(checksumOf(definition, path))
+    return !known.get(definition)!.has(checksumOf(definition, fieldsOf(definition).generalized(path)))
   }
 }

@@ -10,6 +10,8 @@ import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
 const fieldsMax = 1000
+/** In a place, it stands for each key of a map. */
+const anyKey = '*'
 
 const trees = new WeakMap<StandardSchemaV1, FieldTree>()
 
@@ -29,6 +31,7 @@ export const fitsTag = (value: unknown, values: readonly unknown[]): boolean =>
 
 const isUnknown = ({ type }: Shape): boolean => type === 'any' || type === 'transform'
 const isObject = ({ type }: Shape): boolean => type === 'object'
+const isMap = (one: Shape): boolean => isObject(one) && one.rest !== undefined
 const declares = ({ fields }: Shape, name: string): boolean => fieldOf(fields, name) !== undefined
 const namesOf = (shapes: readonly Shape[]): string[] =>
   shapes.filter(isObject).flatMap(({ fields }) => Object.keys(fields ?? {}))
@@ -217,10 +220,21 @@ class FieldTree {
     return this.watched
   }
 
-  /** Like `places`, with the fields of all variants. Release 0.5 finds those only for zod. */
+  /** Like `places`, with the fields of all variants and of the values of maps. */
   allPlaces(): readonly Place[] {
-    this.all ??= placesBy(path => [...this.names(path), ...namesOf(this.along('input', placeOf(path)).at(-1)!)])
+    this.all ??= placesBy(path => {
+      const shapes = this.along('input', placeOf(path)).at(-1)!
+      return [...this.names(path), ...namesOf(shapes), ...(shapes.some(isMap) ? [anyKey] : [])]
+    })
     return this.all
+  }
+
+  /** The place of a path, as `allPlaces` would have it. */
+  generalized(path: Path): Place {
+    const levels = this.along('input', placeOf(path))
+    return placeOf(path).map((step, i) =>
+      levels[i]!.some(isMap) && !levels[i]!.some(one => declares(one, step)) ? anyKey : step,
+    )
   }
 
   private names(path: Path): Iterable<string> {

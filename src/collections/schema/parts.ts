@@ -61,6 +61,18 @@ export const drawnIn = (input: unknown, output: unknown, second: unknown): Fille
     one => !isSame(one[1], valueAt(second, one[0])) || leavesOf(one).some(({ value }) => areTimesInOrder(value)),
   )
 
+/** Whether the output has a value that other inputs would get too, as from `catch` or a clamp. */
+export function* hasFallback(parse: Parser, input: unknown, output: unknown): Steps<boolean> {
+  for (const { path, value } of leavesOf([[], input])) {
+    const made = valueAt(output, path)
+    if (value === undefined || made === undefined || isSame(made, value)) continue
+    const other = typeof value === 'number' ? 2 * value + Math.sign(value) : `x1${value}`
+    const [again] = yield* parse([withValueAt(input, path, other)])
+    if (value === null || (other !== value && isSame(valueAt(again, path), made))) return true
+  }
+  return false
+}
+
 /** The output with the fields that the schema has stripped. A newer schema may declare them. */
 export function withStripped(made: unknown, given: unknown): unknown {
   if (isArray(made) && isArray(given) && made.length === given.length)

@@ -54,6 +54,7 @@ export class Call implements Draft, Life {
   phase: Phase = { type: 'storing' }
   base: Life['base']
   creator: Life['creator'] = 'recorded'
+  after: Life['after'] = []
   runner: Life['runner'] = 'any'
   veto: Life['veto']
 
@@ -144,7 +145,7 @@ export class Call implements Draft, Life {
   }
 
   get claim(): Claim | undefined {
-    const claim = this.likelyClaim
+    const claim = this.likelyClaim ?? claimIn(this.defaults.base)
     return claim && this.creators.includes(claim.creator) ? claim : undefined
   }
 

@@ -28,6 +28,8 @@ export interface KeptBase {
   readonly made?: Fields | undefined
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]
+  /** On a creator that the argument lacks. */
+  readonly claim?: object | undefined
 }
 
 const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, parts: [], fields: [] }

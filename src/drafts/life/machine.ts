@@ -4,7 +4,7 @@
  * order.
  *
  *   phase      meaning                                               next
- *   storing    the outbox does not have it yet                       queued, refused
+ *   storing    it waits for the disk, or for Blobs to be read        queued, refused
  *   queued     it waits in the outbox; `gate` says for what          sent, or another tab decides it
  *   sent       this tab waits for its outcome                        answered; queued without one
  *   answered   its dependents are refused, then its outcome stored   committed, refused, queued
@@ -17,19 +17,22 @@
  *
  *   status            cause                                          ends when
  *   held: closed      this database is closed                        it is opened again
- *     away            the database is not in the drafts' room        it joins that room
+ *     away            the database is not in the drafts' room, or    it has joined the others there
+ *                     is still alone in it
  *     unknown         this tab lacks its mutator, or its key (D7)    another tab sends it
- *     unconfirmed     its tab may yet refuse it (D23, D25)           that tab has decided, or ends
+ *     unconfirmed     its tab may yet refuse it (D25), or holds it   that tab has decided, or ends
  *     offline         no quorum, no host, or a merge is running      the cluster can write
  *     paused          this tab wants the lock for other work         that work is done
  *     behind          it needs a draft that another tab has decided  this tab knows the outcome
+ *     query           an earlier write by query might select it      that write ends (K31)
  *     author          another tab has called this mutator (D31)      that tab sends it, or after 3 s
  *     creator         the host could not be told to skip it (D24)    its creator is decided
  *     generated id    it names an id that may get lost (D23)         that id's draft is decided
  *   recording         it depends on a read of this device's copy     that read ends
  *   doomed            an earlier outcome refuses it                  its refusal is stored
  *   ready             another tab has the outbox lock                that tab has no more to send
- *                     the window of drafts in flight is full         an answer comes
+ *                     the window is full: it is one draft after a    an answer comes
+ *                     failure, and beside release 0.3
  *                     its last attempt has failed, as by a rate      a retry succeeds; they are at
  *                     limit, a full room, a failing outbox or        most 30 s apart
  *                     another user's login                           (`../send/sender.ts`)
@@ -50,6 +53,7 @@
  *
  * Only the tab that makes a draft knows its token, and perhaps only that tab has shown a lost id.
  * So it stores such a draft under a lock, which it releases once its *veto* is ruled out or stored.
+ * The same lock keeps other tabs from sending a draft that waits for a write by query.
  */
 
 import { assert, unreachable } from '../../base/assert.ts'
@@ -59,7 +63,20 @@ import type { DocumentRef } from '../../database/collection-layer.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import { isDisplaced } from './claims.ts'
 import { Ordered, serialOf } from './ordered.ts'
-import type { Commit, Decision, Effect, Hold, Input, Life, Outcome, Refusal, ShownId, State, Trace } from './state.ts'
+import type {
+  Commit,
+  Decision,
+  Effect,
+  Hold,
+  Input,
+  Life,
+  Outcome,
+  QueryWrite,
+  Refusal,
+  ShownId,
+  State,
+  Trace,
+} from './state.ts'
 
 export type Status =
   | { readonly type: 'ready' | 'recording' }
@@ -99,6 +116,10 @@ export const hasFailed = (state: View, id: string): boolean =>
 export const namedBy = <T>(draft: Life, byName: ReadonlyMap<unknown, T>): T[] =>
   byName.size === 0 ? [] : [...draft.names].flatMap(name => byName.get(name) ?? [])
 
+/** A mutator may touch other collections at its commit than in its preview. */
+export const mayTouch = ({ isOfApp, isSendable, target }: Life, { space, collection }: QueryWrite): boolean =>
+  isOfApp ? isSendable : space === '' && target?.collection === collection
+
 /** Returns the status of each next draft. One that is ready counts as in flight from then on. */
 export function gate(state: View, { inFlight, attempted, canRecall }: Ahead): (next: StoredDraft) => Status {
   const ahead = new Set<string>()
@@ -131,13 +152,15 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
   if (state.database === 'closed') return 'closed'
   if (state.reach === 'away') return 'away'
   if (!draft.isSendable) return 'unknown'
-  if (opening !== undefined && state.openings.get(opening) !== 'released') return 'unconfirmed'
-  if (draft.isOwn && state.user === 'pending') return 'unconfirmed'
+  const isLocked = opening !== undefined && state.openings.get(opening) !== 'released'
+  if (draft.isOwn ? state.user === 'pending' : isLocked) return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
   if (state.pauses > 0) return 'paused'
   if (isBehind(state, draft)) return 'behind'
   // D13: a database that closes cannot wait.
-  return draft.runner !== 'any' && state.database === 'open' ? 'author' : undefined
+  if (state.database === 'closing') return undefined
+  if (draft.after.some(query => state.queries.has(query))) return 'query'
+  return draft.runner === 'any' ? undefined : 'author'
 }
 
 /** The outbox lock may come before the messages of its last holder, which may refuse the draft. */
@@ -241,11 +264,7 @@ class Turn<D extends Life> {
     const { state, effects } = this
     switch (input.type) {
       case 'made':
-        if (namedBy(input.draft, state.lostIds).length > 0) {
-          state.suspects.add(input.draft)
-          this.lock()
-        }
-        return this.list(input.draft)
+        return this.onMade(input.draft)
       case 'read':
       case 'heard':
         return this.onFound(input.draft, input.stored, input.type)
@@ -307,6 +326,11 @@ class Turn<D extends Life> {
         return void state.openings.set(input.name, 'released')
       case 'opening failed':
         return void state.openings.delete(input.name)
+      case 'query began':
+        return void state.queries.add(input.query)
+      case 'query ended':
+        if (state.queries.delete(input.query) && state.hasLock) effects.push({ type: 'wake' })
+        return
       case 'reach':
         state.reach = input.reach
         return
@@ -346,9 +370,17 @@ class Turn<D extends Life> {
       due.push(draft)
     }
     if (due.length > 0) effects.push({ type: 'store vetoes', drafts: due })
-    if (!state.hasLock || state.user === 'pending' || state.suspects.size > 0) return
+    if (!state.hasLock || state.user === 'pending' || state.suspects.size > 0 || state.queries.size > 0) return
     state.hasLock = false
     effects.push({ type: 'unlock' })
+  }
+
+  private onMade(draft: D): void {
+    const { queries, lostIds, suspects } = this.state
+    if (queries.size > 0) draft.after = [...queries].filter(query => mayTouch(draft, query))
+    if (namedBy(draft, lostIds).length > 0) suspects.add(draft)
+    if (draft.after.length > 0 || suspects.has(draft)) this.lock()
+    this.list(draft)
   }
 
   private lock(): void {
@@ -424,7 +456,7 @@ class Turn<D extends Life> {
       effects.push({ type: 'await author', draft })
     }
     const name = draft.stored!.opening
-    if (hold !== 'unconfirmed' || name === undefined || state.openings.has(name)) return
+    if (hold !== 'unconfirmed' || draft.isOwn || name === undefined || state.openings.has(name)) return
     state.openings.set(name, 'awaited')
     effects.push({ type: 'await opening', name })
   }

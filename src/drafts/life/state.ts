@@ -59,6 +59,12 @@ export type Phase =
   | { readonly type: 'committed'; readonly outcome: Commit; readonly isReadable: boolean }
   | { readonly type: 'refused'; readonly outcome: Refusal }
 
+/** A running `updateMany` or `deleteMany` of this tab. */
+export interface QueryWrite {
+  readonly space: string
+  readonly collection: string
+}
+
 /** The record of one draft. Once it is listed, only `step` assigns to these fields. */
 export interface Life {
   readonly id: string
@@ -83,6 +89,8 @@ export interface Life {
   /** Both are recorded while the draft goes through its phases, so that it need not wait. */
   base: 'reading' | 'recorded'
   creator: 'likely' | 'checked' | 'recorded'
+  /** Those that were running when it was made, and might select what it writes (K31). */
+  after: readonly QueryWrite[]
   /** D31. `awaited`: it is the draft's turn, and its author's time runs. */
   runner: 'author' | 'awaited' | 'any'
   /** A refusal that perhaps only this tab can know, and how far its write to the outbox is. */
@@ -111,6 +119,7 @@ export type Hold =
   | 'offline'
   | 'paused'
   | 'behind'
+  | 'query'
   | 'author'
   | 'creator'
   | 'generated id'
@@ -122,6 +131,7 @@ export class State<D extends Life> {
   reach: Reach = 'nowhere'
   /** How many withdrawals and refusals of this tab wait for the outbox lock. */
   pauses = 0
+  readonly queries = new Set<QueryWrite>()
   /** Whether new drafts are stored under an `OpeningLock`. */
   hasLock = false
   /** The locks that drafts have named. */
@@ -185,6 +195,7 @@ export type Input<D> =
   /** The token has come. `refusal`: it names another user. */
   | { readonly type: 'user'; readonly refusal: Refusal | undefined }
   | { readonly type: 'opening released' | 'opening failed'; readonly name: string }
+  | { readonly type: 'query began' | 'query ended'; readonly query: QueryWrite }
   | { readonly type: 'reach'; readonly reach: Reach }
   | { readonly type: 'user pending' | 'pause' | 'resume' | 'closing' | 'closed' | 'cleared' }
 

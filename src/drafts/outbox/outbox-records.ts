@@ -19,8 +19,8 @@
  *
  * The code of a refusal is a record of type 3 before it, with the serial 0 and the text "SERIAL
  * CODE". Release 0.2 skips that, since no draft has this serial, but refuses an unknown type.
- * Likewise, the author of a draft is a record of type 6 after it, with the serial 0, and the
- * draft's serial in place of the revision.
+ * The author of a draft is such a record after it, with the text "0 SERIAL HEXADECIMAL". Releases
+ * up to 0.5 skip that, too.
  *
  * A log may begin in the middle of a record, because a platform frees only whole pieces of it, and
  * a crash may leave a damaged record before a good one. So a reader looks for the next record at
@@ -29,6 +29,7 @@
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { viewOf } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
+import { hexDecode, hexEncode } from '../../base/hex.ts'
 import type { StoredDefaults, StoredDraft } from './outbox.ts'
 
 export type OutboxRecord =
@@ -52,10 +53,7 @@ export function encodeRecord(record: OutboxRecord, offset: number): Uint8Array {
   if (record.type === 'code')
     return encodeRecord({ type: 'refusal', serial: 0, reason: `${record.serial} ${record.code}` }, offset)
   if (record.type === 'author')
-    return encodeRecord(
-      { type: 'defaults', serial: 0, defaults: { revision: record.serial, bytes: record.author } },
-      offset,
-    )
+    return encodeRecord({ type: 'code', serial: 0, code: `${record.serial} ${hexEncode(record.author)}` }, offset)
   const writer = new ByteWriter()
   writer
     .u32(0)
@@ -132,24 +130,22 @@ function decodeRecord(log: Uint8Array, from: number, to: number): OutboxRecord |
       reader.text(),
     ]
     record = { type, draft: { serial, id, mutator, reason: isRefused ? reason : undefined, args: reader.rest() } }
-  } else if (type === 'refusal') record = refusalOrCode(reader.varint(), reader.text())
+  } else if (type === 'refusal') record = recordOfType3(reader.varint(), reader.text())
   else if (type === 'removal' || type === 'attempt') record = { type, serial: reader.varint() }
   else if (type === 'shift') record = { type, serial: reader.varint(), by: reader.varint() }
-  else if (type === 'defaults') record = defaultsOrAuthor(reader.varint(), reader.varint(), reader.rest())
+  else if (type === 'defaults')
+    record = { type, serial: reader.varint(), defaults: { revision: reader.varint(), bytes: reader.rest() } }
   else return undefined
   return reader.done() ? record : undefined
 }
 
-function refusalOrCode(serial: number, text: string): OutboxRecord {
+function recordOfType3(serial: number, text: string): OutboxRecord {
   if (serial !== 0) return { type: 'refusal', serial, reason: text }
-  const [refused, code = ''] = text.split(' ')
+  const [refused, code = '', hex] = text.split(' ')
+  const author = hex && hexDecode(hex)
+  if (author) return { type: 'author', serial: Number(code), author }
   return { type: 'code', serial: Number(refused), code }
 }
-
-const defaultsOrAuthor = (serial: number, revision: number, bytes: Uint8Array): OutboxRecord =>
-  serial === 0
-    ? { type: 'author', serial: revision, author: bytes }
-    : { type: 'defaults', serial, defaults: { revision, bytes } }
 
 const checksum = (bytes: Uint8Array, from: number, to: number): number =>
   crc32c(bytes, crc32c(bytes, 0, from, from + 4), from + 8, to)

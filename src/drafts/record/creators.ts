@@ -177,9 +177,10 @@ export class Creators {
     const waiting = this.life.state.undecided.all
     const before = waiting.slice(0, waiting.indexOf(call) + 1)
     const mayInsert = before.filter(one => one.isOfApp || one.target?.write === 'insert')
-    const creator = this.mutatorOf(target, mayInsert)?.id
-    if (creator === undefined || call.creators.includes(creator)) return
-    call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator] }
+    const creator = this.mutatorOf(target, mayInsert)
+    if (creator === undefined || call.creators.includes(creator.id)) return
+    const claim = this.claimOn(creator, target)
+    call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator.id], claim }
   }
 
   private mutatorOf({ name }: Target, among: readonly Call[]): Call | undefined {
@@ -216,7 +217,9 @@ export class Creators {
       const creators = bases?.get(call.id)?.creators ?? found
       const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
       if ((creators.length === likely.length && !isForOthers) || call.isDecided) return undefined
-      call.defaults.base = { ...call.defaults.base, creators }
+      const creator = likely.length === 0 ? byId.get(creators[0]!) : undefined
+      const claim = bases?.get(call.id)?.claim ?? (creator && this.claimOn(creator, target))
+      call.defaults.base = { ...call.defaults.base, creators, claim }
       const stored = host.saveDefaults(call)
       // A preview may have hidden the draft because of its likely creator.
       if (creators.length === 0) call.defaults.era++

@@ -310,7 +310,8 @@ export class Driver {
     const changes = await difference(former?.value.preview.state.writes, writes, ground, base.known)
     const isBlocked = isMarked ? preview.isBlocked : drafts.length > 0
     const frame = { drafts: calls, writes, reads: ranges, isBlocked, isPartial, preview, sequence, draftChanges }
-    const loading = preview.lacking.filter(call => unloaded.has(call))
+    // An insert is shown while the guest asks whether its id is free.
+    const loading = preview.lacking.filter(call => unloaded.has(call) && !call.created?.size)
     return { type: 'ran', frame: { ...frame, loading }, changes, tookMs }
   }
 

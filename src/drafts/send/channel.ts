@@ -22,6 +22,7 @@ export interface DraftRecord {
   readonly fields?: Uint8Array | boolean | undefined
   /** The serial of the undecided draft that its claim names. */
   readonly creator?: number | undefined
+  readonly claim?: unknown
 }
 
 export interface Delivery {

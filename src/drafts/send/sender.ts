@@ -29,11 +29,11 @@ import type { Reach } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import type { DraftChannel, DraftRecord, DraftsElsewhere } from './channel.ts'
-import { EarlierDrafts } from './earlier-drafts.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
 import type { Holdups } from './holdups.ts'
 import { PeerChannel } from './peer-channel.ts'
 import { Pipeline, type SentDrafts } from './pipeline.ts'
+import { QueryOrder } from './query-order.ts'
 
 const backoff = { minMs: 100, maxMs: 30_000 } as const
 /** A peer times out while it catches up with its leader, and nothing wakes it when it has. */
@@ -74,7 +74,7 @@ type State =
 export class Sender {
   private options: SenderOptions
   readonly watermark: ExecutedWatermark
-  readonly earlier: EarlierDrafts
+  readonly queries: QueryOrder
   private readonly unsubscribe: () => void
   private state: State = { type: 'idle' }
   /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
@@ -89,7 +89,7 @@ export class Sender {
   constructor(options: SenderOptions) {
     this.options = options
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
-    this.earlier = new EarlierDrafts(options.life.state)
+    this.queries = new QueryOrder(options.life)
     this.unsubscribe = options.core.subscribe(({ cluster }) => {
       const reach = reachOf(cluster, options.room)
       if (reach === options.life.state.reach) return
@@ -200,6 +200,7 @@ export class Sender {
       writes: call?.isOfApp ? call.defaults.writes : [],
       fields: call?.author !== undefined && (life.otherFieldsOf(call) ?? true),
       creator: creator?.isDecided === false ? creator.stored?.serial : undefined,
+      claim: call?.claim,
     }
   }
 
@@ -228,7 +229,7 @@ export class Sender {
     const limit = limitOf(error)
     const obstacle = limit ?? error.code
     this.obstacle = obstacle
-    this.earlier.onFailing(id, error)
+    this.queries.onFailing(id, error)
     if (permanent.includes(error.code)) holdups.onFailing(id, error)
     else if (limit !== undefined || this.retries >= silentRetries)
       holdups.onFailing(id, error, () => this.obstacle === obstacle && !isCutOff(life.state))

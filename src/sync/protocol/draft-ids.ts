@@ -4,7 +4,7 @@
  * the id of another user's document, or of a deleted one to which rights still lead. So both derive
  * them from seeds, and the page sends the *record* of its writes, with seeds in place of values:
  *
- *   record = the value [bool the page has the mutator, writes, fields, creator]
+ *   record = the value [bool the page has the mutator, writes, fields, creator, claim]
  *   write  = [collection, input, id, parts, [[path, seed]…], [[path, input, parts]…]]
  *
  * The names are those of `DraftRecord` and `FilledDefaults`. Release 0.5 sends only the first two
@@ -41,7 +41,10 @@ function uuidOf(text: string): string {
 
 type SentWrite = [string, number, number, readonly number[], [Path, Seed][], [Path, number, readonly number[]][]]
 
-export function encodeRecord({ hasMutator, writes, fields, creator }: DraftRecord, { idOf }: SharedIds): Uint8Array {
+export function encodeRecord(
+  { hasMutator, writes, fields, creator, claim }: DraftRecord,
+  { idOf }: SharedIds,
+): Uint8Array {
   // Release 0.4 has stored no seeds. Its ids are numbered in each collection.
   const numbers = new Map<unknown, number>()
   const unseeded = writes.filter(one => idsOf(one).some(({ value, seed }) => seed === undefined && isDerivable(value)))
@@ -59,7 +62,7 @@ export function encodeRecord({ hasMutator, writes, fields, creator }: DraftRecor
       (write.elements ?? []).map(({ path, input, parts }) => [path, input, parts]),
     ],
   )
-  const more = fields === undefined ? [] : creator === undefined ? [fields] : [fields, creator]
+  const more = fields === undefined ? [] : creator === undefined ? [fields] : [fields, creator, claim]
   return encodeValue([hasMutator, sent.some(([, , , , seeds]) => seeds.length > 0) ? sent : [], ...more])
 }
 
@@ -92,7 +95,13 @@ const isRecord = tupleOf(
 export function decodeRecord(bytes: Uint8Array): DraftRecord | undefined {
   const decoded = decodeValue(bytes)
   if (!decoded.ok || !isRecord(decoded.value)) return undefined
-  const [hasMutator, sent, fields, creator] = decoded.value as [boolean, SentWrite[], DraftRecord['fields'], number?]
+  const [hasMutator, sent, fields, creator, claim] = decoded.value as [
+    boolean,
+    SentWrite[],
+    DraftRecord['fields'],
+    number?,
+    unknown?,
+  ]
   const writes = sent.map(
     ([collection, input, id, parts, seeds, elements]): FilledDefaults => ({
       space: '',
@@ -105,5 +114,5 @@ export function decodeRecord(bytes: Uint8Array): DraftRecord | undefined {
       elements: elements.map(([path, input, parts]) => ({ path, input, parts })),
     }),
   )
-  return { hasMutator, writes, fields, creator }
+  return { hasMutator, writes, fields, creator, claim }
 }

@@ -3,7 +3,6 @@ import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { decodeArgument } from '../../drafts/format/arguments.ts'
 import { checksumOf, claimIn, type Inserted, isDisplaced } from '../../drafts/life/claims.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
@@ -45,7 +44,7 @@ export function watchInserts(
  */
 export async function assertClaim(request: CallRequest, ledger: WriteLedger): Promise<void> {
   const creator = recordOf(request)?.creator
-  const claim = creator === undefined ? undefined : claimIn(decodeArgument(request.args))
+  const claim = creator === undefined ? undefined : claimIn(recordOf(request))
   if (claim !== undefined && isDisplaced(claim, await ledger.insertedBy(creator!)))
     throw new ForGuest(new HarmonyError('TIMEOUT', 'a mutator before this draft has taken another id'))
 }

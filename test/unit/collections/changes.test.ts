@@ -269,3 +269,30 @@ it('the declared fields of a loose object can be its key and columns', async () 
   await db.collections.rows.update('a', { n: 2, other: 2 })
   expect(await db.collections.rows.find({ where: { n: { gt: 1 } }, orderBy: 'n' })).toMatchObject([{ other: 2 }])
 })
+
+describe.each(Object.entries({ direct, asDraft }))('with a schema that replaces values: %s', (_, update) => {
+  const kind = z.enum(['work', 'other']).catch('other')
+  const listOf = (element: z.ZodType) => z.object({ id: z.string(), list: z.array(element) })
+
+  it.each<[z.ZodType, unknown, unknown]>([
+    [kind, 'other', 'gone'],
+    [z.coerce.number(), 0, null],
+    [z.number().overwrite(n => Math.min(n, 100)), 100, 200],
+  ])('arrayRemove does not take the fallback for its operand (%#)', async (element, stored, operand) => {
+    const row = { id: 'a', list: [stored] }
+    expect(await update(listOf(element), row, { list: arrayRemove(operand) })).toEqual(row)
+  })
+
+  it('arrayRemove refuses an object that matches only by a fallback', async () => {
+    const row = { id: 'a', list: [{ kind: 'other' }] }
+    const change = { list: arrayRemove({ kind: 'gone' }) }
+    await expect(update(listOf(z.object({ kind })), row, change)).rejects.toThrow('replaces')
+  })
+
+  it('a patch clears a field by an empty text', async () => {
+    const floor = z.preprocess(text => text || undefined, z.string().optional())
+    const schema = z.object({ id: z.string(), home: z.object({ floor }) })
+    const row = { id: 'a', home: { floor: '2' } }
+    expect(await update(schema, row, { home: patch({ floor: '' }) })).toEqual({ id: 'a', home: {} })
+  })
+})

@@ -2,7 +2,7 @@
  * `updateMany` and `deleteMany` outside transactions: one transaction, or one for each batch.
  *
  * K31 The call first waits for the earlier drafts that may touch its collection, because the user
- *     has chosen it by a screen that shows them.
+ *     has chosen it by a screen that shows them. Later ones wait for the call.
  */
 import type { QueryWriteOptions } from '../../../api/collection-types.ts'
 import { detailsOf, withDetails } from '../../../base/error-details.ts'
@@ -58,10 +58,15 @@ export class QueryCall {
     const { options, signal } = this.patience
     const untilMs = timeoutClock(space.core.clock).now() + options.timeoutMs
     // A mutator that writes through `db` would wait for its own draft.
-    const drafts = innerCall(space.core) === undefined ? space.earlierDrafts(definition.name) : undefined
-    const admitLater = await space.order.alone(space, definition, options.timeoutMs, signal)
+    const drafts = innerCall(space.core) === undefined ? space.amongDrafts(definition.name) : undefined
+    let admitWrites: (() => void) | undefined
+    const admitLater = (): void => {
+      admitWrites?.()
+      drafts?.admitLater()
+    }
     try {
-      if (drafts !== undefined) await this.awaitDrafts(drafts, untilMs)
+      admitWrites = await space.order.alone(space, definition, options.timeoutMs, signal)
+      if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
       if (this.given.atomic === false) await this.inBatches((await this.select(admitLater)).groups())
       else await this.atOnce(admitLater)
       return { count: this.count }

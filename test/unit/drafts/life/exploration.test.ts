@@ -15,7 +15,7 @@ it('the scenes reach every phase, status and hold', () => {
   const all: Record<Phase['type'] | Exclude<Status['type'], 'held'> | Hold, 1> = {
     ...{ storing: 1, queued: 1, sent: 1, answered: 1, unheard: 1, missing: 1, committed: 1, refused: 1 },
     ...{ ready: 1, recording: 1, doomed: 1, closed: 1, away: 1, unknown: 1, unconfirmed: 1, offline: 1 },
-    ...{ paused: 1, behind: 1, author: 1, creator: 1, 'generated id': 1 },
+    ...{ paused: 1, behind: 1, query: 1, author: 1, creator: 1, 'generated id': 1 },
   }
   expect([...reached].sort()).toEqual(Object.keys(all).sort())
 })

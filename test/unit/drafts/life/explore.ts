@@ -10,7 +10,7 @@ import { including, type Scene, type Trouble, World } from './world.ts'
 
 export function explore(scene: Scene): Found {
   const blank = [new Memory(), new Memory()]
-  const movesOf = (tab: Tab): Move<World>[] =>
+  const movesOf = (tab: Tab): Move<World<Tab>>[] =>
     [...dueIn(tab), ...callsIn(tab), ...troublesOf(tab, blank[tab.number]!)].map(([name, make]) => [
       `${'AB'[tab.number]} ${name}`,
       world => make(world.tabs[tab.number]!),
@@ -24,8 +24,8 @@ export function explore(scene: Scene): Found {
   })
 }
 
-function startOf(scene: Scene, blank: readonly Memory[]): World {
-  const world = new World(scene)
+function startOf(scene: Scene, blank: readonly Memory[]): World<Tab> {
+  const world = new World<Tab>(scene)
   world.tabs = blank.map((memory, number) => new Tab(world, number, memory))
   const first = world.tabs[0]!
   if (scene.token) first.dispatch({ type: 'user pending' })
@@ -75,6 +75,8 @@ function callsIn(tab: Tab): Move<Tab>[] {
   return [[`makes ${plan.id}`, make]]
 }
 
+const query = { space: '', collection: 'notes' }
+
 function troublesOf(tab: Tab, blank: Memory): Move<Tab>[] {
   const { world, state } = tab
   const moves: Move<Tab>[] = []
@@ -104,6 +106,15 @@ function troublesOf(tab: Tab, blank: Memory): Move<Tab>[] {
       tab.wake()
       tab.later('connects', tab => tab.connect())
     })
+  const next = world.scene.plans[world.made]
+  if (next?.tab === tab.number)
+    offer('write by query', tab => {
+      tab.dispatch({ type: 'query began', query })
+      tab.later('ends its write by query', tab => {
+        rule('K31', !tab.world.effects.includes(next.id), `${next.id} has overtaken it`)
+        tab.dispatch({ type: 'query ended', query })
+      })
+    })
   const { id } = world.scene.plans[0]!
   const { phase, stored } = state.drafts.get(id) ?? {}
   if (phase?.type === 'queued') offer('withdrawal', tab => tab.withdraw(id))
@@ -123,7 +134,7 @@ function reopen({ world, number }: Tab, blank: Memory): void {
   tab.connect()
 }
 
-function check(world: World): void {
+function check(world: World<Tab>): void {
   const { effects, refused, pending, tabs, scene } = world
   for (const id of refused) {
     const { fate, needs } = world.plan(id)
@@ -145,7 +156,7 @@ function check(world: World): void {
   if (tabs.every(tab => dueIn(tab).length === 0)) checkRest(world)
 }
 
-function checkRest({ pending, rows, holder, tabs }: World): void {
+function checkRest({ pending, rows, holder, tabs }: World<Tab>): void {
   rule('Rest', pending.length === 0, `${pending[0]?.id} is never sent`)
   for (const { state, lock, tasks, shown, told, kept, memory } of tabs) {
     rule('Rest', holder === undefined && lock === undefined, 'a lock is kept')

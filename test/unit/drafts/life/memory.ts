@@ -57,6 +57,8 @@ function withDrafts(message: object, map: (draft: unknown) => unknown): object {
 
 function copied(value: unknown, records: ReadonlyMap<string, Life>): unknown {
   if (typeof value !== 'object' || value === null) return value
+  // A write by query is known by its identity.
+  if ('space' in value) return value
   if ('phase' in value) return records.get((value as Life).id)
   if (Array.isArray(value)) return value.map(one => copied(one, records))
   if (value instanceof Set) return new Set(copied([...value], records) as [])

@@ -47,6 +47,7 @@ export const scenes = {
   'a late edit of a refused document': late(refused, { kind: 'member of an old host' }),
   'a late edit of a refused document, and a crash': late(refused, { troubles: ['crash'] }),
   'a late edit of a displaced document': late(displaced),
+  'a late edit behind a write by query': late(updates, { troubles: ['write by query'] }),
   'a late call with a lost id': late(lostId),
 } satisfies Record<string, Scene>
 

@@ -1,4 +1,6 @@
-/** A model of `driver.ts` and `other-tabs.ts`. What they await is a task, which may end any time. */
+/**
+ * A model of `driver.ts` and `other-tabs.ts`. What they await is a task, which may end any time.
+ */
 import { dependentsOf, withdrawal } from '../../../../src/drafts/life/machine.ts'
 import type { Decision, Effect, Input } from '../../../../src/drafts/life/state.ts'
 import type { OutboxChange, StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
@@ -19,7 +21,7 @@ export const isSettled = (tab: Tab): boolean => tab.state.unsettled === 0
 const isFree = (tab: Tab): boolean => tab.world.holder === undefined
 
 export class Tab {
-  world: World
+  world: World<Tab>
   readonly number: number
   memory: Memory
   tasks: readonly Task[] = []
@@ -37,13 +39,13 @@ export class Tab {
   unconfirmed: readonly string[] = []
   leftToAuthor: readonly string[] = []
 
-  constructor(world: World, number: number, memory: Memory) {
+  constructor(world: World<Tab>, number: number, memory: Memory) {
     this.world = world
     this.number = number
     this.memory = memory
   }
 
-  copyInto(world: World): Tab {
+  copyInto(world: World<Tab>): Tab {
     return Object.assign(new Tab(world, this.number, this.memory), this, { world })
   }
 

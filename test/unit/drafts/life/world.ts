@@ -3,7 +3,6 @@ import type { Life, Outcome, ShownId } from '../../../../src/drafts/life/state.t
 import type { OutboxChange, StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
 import { rule } from '../../life/kit.ts'
 import type { Source } from './memory.ts'
-import type { Tab } from './tab.ts'
 
 /** A draft that the app makes. All built-in ones write the same document. */
 export interface Plan {
@@ -29,6 +28,7 @@ export type Trouble =
   | 'away'
   | 'withdrawal'
   | 'dismissal'
+  | 'write by query'
   | 'lost answer'
   | 'full disk'
 
@@ -48,7 +48,18 @@ export interface Scene {
 
 const [previewed, another] = [1, 2]
 
-export class World {
+/** What the world needs of a tab. */
+interface Inhabitant<Tab extends Inhabitant<Tab>> {
+  readonly key: string
+  readonly other: Tab
+  readonly isAsleep: boolean
+  readonly unconfirmed: readonly string[]
+  readonly leftToAuthor: readonly string[]
+  inbox: readonly OutboxChange[]
+  copyInto(world: World<Tab>): Tab
+}
+
+export class World<Tab extends Inhabitant<Tab>> {
   readonly scene: Scene
   tabs: Tab[] = []
   troublesLeft: number
@@ -77,8 +88,8 @@ export class World {
     this.troublesLeft = scene.troublesMax ?? 1
   }
 
-  copy(): World {
-    const world = Object.assign(new World(this.scene), this)
+  copy(): World<Tab> {
+    const world = Object.assign(new World<Tab>(this.scene), this)
     world.tabs = this.tabs.map(tab => tab.copyInto(world))
     return world
   }
@@ -122,6 +133,7 @@ export class World {
       phase: { type: 'storing' },
       base: source === 'own' && write === 'update' ? 'reading' : 'recorded',
       creator: creator && source !== 'found' && kind !== 'guest' ? 'likely' : 'recorded',
+      after: [],
       runner: source === 'new' && !write && kind === 'peer' ? 'author' : 'any',
       veto: undefined,
     }
