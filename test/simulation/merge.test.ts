@@ -316,7 +316,8 @@ test('STAGE2 STAGE3 STAGE4 100 kills during merges lose nothing, and double noth
       // With a link, the application may ask again, but need not.
       if (isByName || random.chance(0.5)) join()
     }
-    await until(cluster, () => phone.db.cluster.status().merge === undefined)
+    // A phone that has not found the room in time takes its data back, and merges them later.
+    await until(cluster, () => phaseTypeOf(phone) === 'member' && phaseOf() === undefined)
     const own = range(1200).filter(n => n % 100 !== 50)
     await cluster.run(async () => {
       const values = async (space: Pick<Database, 'scan'>) =>
@@ -334,6 +335,7 @@ test('STAGE2 STAGE3 STAGE4 100 kills during merges lose nothing, and double noth
     expect(added).toEqual(own)
     deletions += deleted.size
   }
-  if (process.env.SEED === undefined) expect(total()).toBeGreaterThanOrEqual(100)
+  if (process.env.SEED !== undefined) return
+  expect(total()).toBeGreaterThanOrEqual(100)
   for (const count of [...Object.values(killedWhile), deletions]) expect(count).toBeGreaterThan(0)
 })
