@@ -17,7 +17,7 @@ const mutations: readonly Mutation[] = [
     edits: [
       [
         'LivePage => new Page(host)',
-        `LivePage => ${without('L1')} ? { use: result => new Page(host).use(result), shows: () => undefined } : new Page(host)`,
+        `LivePage => ${without('L1')} ? { use: result => new Page(host).use(result), shows() {}, untilCurrent() {} } : new Page(host)`,
       ],
     ],
   },

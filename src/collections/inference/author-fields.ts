@@ -47,7 +47,7 @@ export class AuthorFields implements AuthorCheck {
       // A loose schema stores the value under its former name, where the app no longer looks.
       paths.push(...missingIn(stored ?? {}, given, true))
     }
-    this.note(definition, given, paths, results)
+    this.note(definition, given, paths, results, stored)
   }
 
   isOlder(collection: string): boolean {
@@ -90,9 +90,10 @@ export class AuthorFields implements AuthorCheck {
     if (older.length > 0) await (await loadOverMigration()).assertConverted(older)
   }
 
-  private note(definition: Definition, given: unknown, among: Path[], results: Fields[]): void {
+  private note(definition: Definition, given: unknown, among: Path[], results: Fields[], stored?: unknown): void {
     const paths = among.filter(path => this.declared.isUnknownTo(definition, path))
     const version = paths[0] && this.declared.versionAt(definition, paths[0])
-    if (version !== undefined) this.stripped.push({ definition, version, given: given as Fields, paths, results })
+    if (version !== undefined)
+      this.stripped.push({ definition, version, given: given as Fields, stored, paths, results })
   }
 }

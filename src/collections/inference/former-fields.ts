@@ -1,6 +1,6 @@
 /**
  * A pending mutator has written fields of an earlier version, which the schema now strips. That is
- * right if `migrate` drops them too, or if the mutator has converted them as `migrate` does.
+ * right if `migrate` drops them too, or if the mutator has converted them.
  */
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
@@ -16,6 +16,8 @@ export interface Stripped {
   /** Of the author's schema. */
   readonly version: number
   readonly given: Fields
+  /** The document that it replaces. */
+  readonly stored: unknown
   readonly paths: readonly Path[]
   /** The documents that may have those values under new names. */
   readonly results: readonly Fields[]
@@ -25,7 +27,7 @@ export interface Stripped {
 export async function assertConverted(all: readonly Stripped[]): Promise<void> {
   /** An import has the same fields in thousands of documents. */
   const known = new Map<string, readonly Place[]>()
-  for (const { definition, version, given, paths, results } of all) {
+  for (const { definition, version, given, stored, paths, results } of all) {
     const probes = new Probes(definition, version)
     const change = Object.fromEntries(paths.map(([name]) => [name, fieldOf(given, name!)]))
     const input = await completed(probes, change, results[0]!)
@@ -33,10 +35,16 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
     for (const path of paths) {
       const field = `${definition.name}.${placeOf(path).join('.')}`
       const places = known.get(field) ?? (await placesOf(probes, input, path))
+      // A conversion may use the stored document, and so differ from that of `migrate`.
+      const isSetAnew = (place: Place): boolean =>
+        stored !== undefined &&
+        place[0] !== path[0] &&
+        Boolean(valueAt(given, place)) &&
+        !isSame(valueAt(given, place), valueAt(stored, place))
       const isStored = (place: Place): boolean =>
         (valueAt(given, path) ?? valueAt(given, place)) === undefined ||
         [given, ...results].some(one => isSame(valueAt(meant, place), valueAt(one, place)))
-      if (places === undefined || !places.every(isStored))
+      if (places === undefined || !places.every(place => isStored(place) || isSetAnew(place)))
         throw probes.refusal(`writes the former field "${path.join('.')}"; let its mutator convert the argument`)
       known.set(field, places)
     }
