@@ -152,8 +152,8 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
   if (state.database === 'closed') return 'closed'
   if (state.reach === 'away') return 'away'
   if (!draft.isSendable) return 'unknown'
-  const isLocked = opening !== undefined && state.openings.get(opening) !== 'released'
-  if (draft.isOwn ? state.user === 'pending' : isLocked) return 'unconfirmed'
+  if (opening !== undefined && (draft.isOwn ? state.user === 'pending' : state.openings.get(opening) !== 'released'))
+    return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
   if (state.pauses > 0) return 'paused'
   if (isBehind(state, draft)) return 'behind'
@@ -470,13 +470,14 @@ class Turn<D extends Life> {
     this.effects.push({ type: 'wake' })
   }
 
-  private onSent({ id, serial }: StoredDraft, attempted: number): void {
+  private onSent({ id, serial, opening }: StoredDraft, attempted: number): void {
     const { state } = this
     const draft = state.drafts.get(id)!
     if (serial > attempted) {
       assert(namedBy(draft, state.lostIds).length === 0, 'D23: a draft that names a lost id is not sent')
       assert(!draft.creators.some(one => hasFailed(state, one)), 'D24: a draft whose creator has failed is not sent')
-      assert(!draft.isOwn || (state.user === 'known' && !draft.veto), 'D25: a draft is sent only for its user')
+      const isUnconfirmed = draft.isOwn && opening !== undefined && state.user === 'pending'
+      assert(!isUnconfirmed && draft.veto === undefined, 'D25: a draft is sent only for its user')
     }
     state.seenUpTo = Math.max(state.seenUpTo, serial)
     this.move(id, { type: 'sent' })
