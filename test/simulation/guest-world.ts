@@ -77,11 +77,11 @@ export class GuestWorld {
   }
 
   /** Makes the peer a host. Resolves when it is known whether it may admit guests. */
-  async serve(peer: SimulatedPeer, rules: Rules, rulesHash = `${rules.version}`): Promise<void> {
+  async serve(peer: SimulatedPeer, rules: Rules, rulesHash = `${rules.version}`, db = peer.db): Promise<void> {
     this.leave(peer)
     const core = coreOf(peer)
     const host = new GuestHost({
-      db: peer.db,
+      db,
       core,
       random: this.random.fork(),
       nextTurn: turnsOf(core.clock),

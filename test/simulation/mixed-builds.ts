@@ -46,8 +46,11 @@ export const firstReleaseLookalike = async (): Promise<Build> =>
     }),
   )
 
-/** The package exports only `open`, which runs in real time. Its chunks export what is below. */
-export async function releasedBuild(release: string): Promise<Build> {
+/**
+ * The package exports only `open`, which runs in real time. Its chunks export what is below.
+ * @param preload Runs while the build can still load more of its files.
+ */
+export async function releasedBuild(release: string, preload?: (build: Build) => Promise<void>): Promise<Build> {
   const cache = join(import.meta.dirname, '../../node_modules/.cache')
   mkdirSync(cache, { recursive: true })
   const folder = mkdtempSync(join(cache, `${release}-`))
@@ -61,6 +64,7 @@ export async function releasedBuild(release: string): Promise<Build> {
       const [file] = Object.entries(files).find(([, bytes]) => exported.test(Buffer.from(bytes).toString()))!
       found[name] = (await load(join(folder, file)))[name]
     }
+    await preload?.(found as Build)
     return found as Build
   } finally {
     rmSync(folder, { recursive: true })

@@ -76,8 +76,8 @@ export const parts: Readonly<Record<PartName, Part>> = {
     jobs: () => [
       ...planOf(only('types')).jobs,
       ...batches(
-        only('unit', 'node'),
-        file => /^unit\/(collections|drafts)\//.test(file.path) || has(file, /'(valibot|arktype)'/),
+        only('unit', 'simulation', 'node'),
+        file => /^unit\/(collections|drafts)\/|-laws\./.test(file.path) || has(file, /'(valibot|arktype)'/),
       ),
     ],
     setUp: withNewestValidators,

@@ -1,0 +1,37 @@
+/** The laws of writes and queries, on drawn schemas: see docs/internals/laws.md. */
+import fc from 'fast-check'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { seedsOf } from '../support/seeds.ts'
+import { cases } from './laws/draw/cases.ts'
+import { checkLaws } from './laws/laws.ts'
+import { play } from './laws/scenario.ts'
+import { preload } from './laws/site.ts'
+import { Tally } from './laws/tally.ts'
+import { type Build, releasedBuild, thisBuild } from './mixed-builds.ts'
+
+const casesPerSeed = 100
+const tally = new Tally()
+let released: Build
+
+beforeAll(async () => {
+  released = await releasedBuild('0.5', preload)
+  await preload(thisBuild)
+})
+
+afterAll(() => void process.stdout.write(`${tally.text()}\n`))
+
+test.each(seedsOf(2, 5000))('the laws hold for the cases of seed %i', async seed => {
+  const property = fc.asyncProperty(cases, async drawn => tally.add(drawn, await checkLaws(drawn, released)))
+  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
+  // The transcript of the shrunk case says more than its seeds.
+  if (failed) throw errorInstance
+  // A generator whose calls are mostly refused would test little.
+  expect(tally.refusedShare).toBeLessThan(0.25)
+})
+
+test('the model finds faults of release 0.5', async () => {
+  const missing = new Set<unknown>(['Effect', 'Selection', 'Cause'])
+  for (const drawn of fc.sample(cases, { seed: 1, numRuns: casesPerSeed }))
+    if (missing.size > 0) missing.delete((await play({ ...drawn, role: 'alone' }, [released, released])).violation?.law)
+  expect([...missing]).toEqual([])
+})

@@ -1,0 +1,94 @@
+/** What the change of an update means: a function from the stored document to the new one. */
+import {
+  type Field,
+  fieldsFor,
+  hasDefault,
+  type ObjectShape,
+  type Parsing,
+  parse,
+  parseObject,
+  type Shape,
+} from './schema.ts'
+import { contains, type Fields, isEqual, isFields, Unknown } from './values.ts'
+import { attempt, Refusal, refuse } from './verdict.ts'
+
+/** An operator as plain data, which can be the argument of a mutator. */
+export type Operator =
+  | { readonly $: 'increment'; readonly by: number }
+  | { readonly $: 'arrayUnion' | 'arrayRemove'; readonly elements: readonly unknown[] }
+  | { readonly $: 'patch'; readonly fields: Fields }
+
+export const isOperator = (value: unknown): value is Operator => isFields(value) && '$' in value
+
+const setsValue = (value: unknown): boolean =>
+  isOperator(value) && value.$ === 'patch' ? Object.values(value.fields).some(setsValue) : value !== undefined
+
+export const replacesObject = (change: Fields): boolean =>
+  Object.values(change).some(value =>
+    isOperator(value) ? value.$ === 'patch' && replacesObject(value.fields) : contains(value, isFields),
+  )
+
+export interface Changing extends Parsing {
+  /** Called with an element of `arrayRemove` that the list lacks. */
+  onAbsent(element: unknown): void
+}
+
+/** @throws Refusal */
+export function changed(shape: ObjectShape, stored: Fields, change: Fields, run: Changing, isPatch = false): Fields {
+  const fields = fieldsFor(shape, { ...stored, ...change }) ?? refuse('the schema refuses a value')
+  const next = { ...stored }
+  for (const [name, value] of Object.entries(change)) {
+    const field = fields.find(one => one.name === name)
+    if (field !== undefined) next[name] = valueFor(field, stored[name], value, run)
+    else if ((isOperator(value) || isPatch) && setsValue(value)) refuse('an operator names an undeclared field')
+    else if (shape.variants?.flat().some(one => one.name === name)) run.doubt('a field belongs to another variant')
+  }
+  return parseObject(shape, next, run, change)
+}
+
+function valueFor(field: Field, stored: unknown, value: unknown, run: Changing): unknown {
+  if (isOperator(value)) return operated(field.shape, stored ?? undefined, value, run)
+  if (value !== undefined || !hasDefault(field)) return value
+  return attempt(() => parse(field.shape, stored, run)) instanceof Refusal ? undefined : stored
+}
+
+function operated(shape: Shape, stored: unknown, operator: Operator, run: Changing): unknown {
+  const misfit = (): never => refuse('an operator meets a value of another type')
+  if (operator.$ === 'increment') {
+    if ('coerces' in shape && run.library !== 'zod') run.doubt('an operator meets a custom transform')
+    const number = stored ?? 0
+    return typeof number === 'number' ? number + operator.by : misfit()
+  }
+  if (operator.$ === 'patch') {
+    const object = stored ?? {}
+    if (!isFields(object)) return misfit()
+    if (shape.type === 'object') return changed(shape, object, operator.fields, run, true)
+    if (shape.type !== 'record') return misfit()
+    const names = Object.keys({ ...object, ...operator.fields })
+    const fields = names.map((name): Field => ({ name, shape: shape.of, presence: 'optional' }))
+    return changed({ type: 'object', fields }, object, operator.fields, run, true)
+  }
+  const list = stored ?? []
+  if (shape.type !== 'list' || !Array.isArray(list)) return misfit()
+  if (operator.$ === 'arrayRemove') {
+    const gone = operator.elements.flatMap(element => matchesOf(shape.of, list, element, run))
+    return list.filter(one => !gone.includes(one))
+  }
+  const united = [...list]
+  const operands = operator.elements.filter((one, at, all) => all.findIndex(other => isEqual(one, other)) === at)
+  for (const element of operands.map(one => parse(shape.of, one, run)))
+    if (!united.some(one => isEqual(one, element))) united.push(element)
+  return united
+}
+
+function matchesOf(shape: Shape, list: readonly unknown[], element: unknown, run: Changing): readonly unknown[] {
+  const parsed = attempt(() => parse(shape, element, run))
+  for (const sought of [element, parsed]) {
+    const found = list.filter(one => isEqual(one, sought))
+    if (found.length > 0) return found
+  }
+  if (parsed instanceof Refusal) run.doubt('an element to remove is invalid')
+  if (contains(parsed, part => part instanceof Unknown)) refuse('an element to remove lacks a generated default')
+  run.onAbsent(element)
+  return []
+}

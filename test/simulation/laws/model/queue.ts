@@ -1,0 +1,101 @@
+/** Drafts that were pending meet the newest documents. This adds the causes that only they have. */
+import type { Release } from './app.ts'
+import { isOperator } from './change.ts'
+import { type Call, Defaults, nextId, type State, type Verdict, verdictOn } from './collection.ts'
+import { namesOf } from './query.ts'
+import { contains, isFields, isGenerated } from './values.ts'
+import { type Doubt, Refusal } from './verdict.ts'
+
+export interface Pending {
+  readonly call: Call
+  readonly isMutator: boolean
+  readonly defaults: Defaults
+  /** The screen before the call. */
+  readonly screen: State
+}
+
+export interface Journey {
+  /** The release whose migration the drafts cross. */
+  readonly release: Release | undefined
+  /** Whether a live query has shown the drafts. */
+  readonly isWatched: boolean
+  /** Whether a mutator may generate other defaults than it has shown. */
+  readonly regenerates: boolean
+  /** Whether another user has written since the drafts were made. */
+  readonly hasRival: boolean
+}
+
+function idOf(call: Call, state: State): unknown {
+  if (call.method === 'insertNext') return nextId(state)
+  return 'document' in call ? call.document.id : 'id' in call ? call.id : undefined
+}
+
+/** A device may assume that each mutator with an id in its argument creates that document. */
+export const mayCreate = (earlier: readonly Pending[], call: Call, screen: State): boolean =>
+  earlier.some(one => one.isMutator && contains(one.call, part => part !== undefined && part === idOf(call, screen)))
+
+function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, hasOtherBase: boolean): boolean {
+  const topOf = (name: string): string => name.split('.')[0]!
+  const top = topOf(path)
+  const fields = 'change' in call ? call.change : 'document' in call ? call.document : {}
+  const isDerived = kind === 'number to text' || path !== top || screen.app.shape.variants !== undefined
+  if (isDerived && hasOtherBase && 'change' in call && top in fields) return true
+  if (!isMutator) return isOperator(fields[top]) && (kind !== 'new default' || path !== top)
+  if (kind === 'new default') return false
+  return top in fields || ('query' in call && namesOf(screen.app, call.query).map(topOf).includes(top))
+}
+
+export class Queue {
+  private readonly journey: Journey
+  /** The ids of documents whose creation was refused, or has taken another id. */
+  private readonly lost = new Map<unknown, 'refused' | 'moved'>()
+  private hasRunMutator = false
+  private readonly refused: Pending[] = []
+
+  constructor(journey: Journey) {
+    this.journey = journey
+  }
+
+  /** Call it for each draft, in their order. The state has the schema of the draft's author. */
+  next(state: State, draft: Pending, wasRefused: boolean): Verdict {
+    const verdict = this.verdictOn(state, draft)
+    const { call, screen } = draft
+    const shownId = idOf(call, screen)
+    if (wasRefused) this.refused.push(draft)
+    this.hasRunMutator ||= draft.isMutator
+    if (wasRefused && 'document' in call) this.lost.set(shownId, 'refused')
+    else if (shownId !== idOf(call, state)) this.lost.set(shownId, 'moved')
+    else if ('document' in call && this.lost.has(shownId)) this.lost.set(shownId, 'refused')
+    return verdict
+  }
+
+  private verdictOn(state: State, draft: Pending): Verdict {
+    const [{ release, isWatched, regenerates, hasRival }, { call, isMutator, screen }] = [this.journey, draft]
+    const loss = isMutator || call.method === 'insert' ? undefined : this.lost.get(idOf(call, screen))
+    if (loss === 'moved' && isWatched && screen.documents.has(idOf(call, screen) as string))
+      return new Refusal('the mutator has created another id', ['ABSENT'])
+    const hasOtherBase = hasRival || this.refused.length > 0
+    const doubts: Doubt[] = []
+    if (
+      loss !== undefined ||
+      (!isMutator && mayCreate(this.refused, call, screen)) ||
+      (this.hasRunMutator && regenerates && contains(call, isGenerated))
+    )
+      doubts.push('a draft builds on one that has ended otherwise than shown')
+    if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
+      doubts.push('a mutator passes a field under its former name')
+    if (release && isHitBy(release, draft, hasOtherBase)) doubts.push('a draft names a field that the release changes')
+    if (regenerates) draft.defaults.forgetThoseOfRun()
+    const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults)
+    if (verdict instanceof Refusal)
+      return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, 'ABSENT', 'VALIDATION']) : verdict
+    if (verdict.absent.length > 0) {
+      const shown = verdictOn(screen, call, draft.defaults)
+      const wasShown = !(shown instanceof Refusal) && shown.absent.length < verdict.absent.length
+      if (wasShown && !hasOtherBase && !isMutator)
+        return new Refusal('an element to remove was stored otherwise than shown', ['VALIDATION', 'ABSENT'])
+      if (release || wasShown) doubts.unshift('a pending arrayRemove finds nothing')
+    }
+    return { ...verdict, doubts: [...doubts, ...verdict.doubts] }
+  }
+}

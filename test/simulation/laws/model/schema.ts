@@ -1,0 +1,134 @@
+/** A schema as plain data, and what it makes of an input. `validators.ts` builds the real ones. */
+import { type Fields, isFields, mapFields, Unknown } from './values.ts'
+import { type Doubt, refuse } from './verdict.ts'
+
+export type Library = 'zod' | 'valibot' | 'arktype'
+
+export type Shape =
+  | { readonly type: 'text'; readonly tidy?: 'trim' | 'lower' }
+  | { readonly type: 'number' | 'date'; readonly coerces?: boolean }
+  | { readonly type: 'boolean' | 'set' }
+  | { readonly type: 'tag'; readonly value: string }
+  | { readonly type: 'list'; readonly of: Shape; readonly check?: 'min' | 'refine' }
+  | { readonly type: 'record'; readonly of: Shape }
+  | ObjectShape
+
+export interface ObjectShape {
+  readonly type: 'object'
+  readonly fields: readonly Field[]
+  /** Makes it a tagged union. Each variant has these fields beside the common ones. */
+  readonly variants?: readonly (readonly Field[])[]
+}
+
+export interface Field {
+  readonly name: string
+  readonly shape: Shape
+  /** `constant` and `generated` are defaults. A generated text is random, and a date is the time. */
+  readonly presence: 'required' | 'optional' | 'nullable' | 'constant' | 'generated'
+}
+
+export interface Parsing {
+  readonly library: Library
+  /** Returns the same default whenever the model runs this call again. */
+  generate(input: object, field: Field, isOfChange: boolean): Unknown
+  doubt(cause: Doubt): void
+}
+
+/** The checks `min` and `refine` of a list. */
+export const listLength = { min: 2, max: 3 }
+export const tags = ['one', 'two']
+
+export const hasDefault = ({ presence }: Field): boolean => presence === 'constant' || presence === 'generated'
+
+export const isScalar = ({ type }: Shape): boolean => !['list', 'set', 'record', 'object'].includes(type)
+
+export const variantsOf = ({ fields, variants }: ObjectShape): readonly (readonly Field[])[] =>
+  variants?.map((own, at): Field[] => [
+    { name: 'kind', shape: { type: 'tag', value: tags[at]! }, presence: 'required' },
+    ...fields,
+    ...own,
+  ]) ?? [fields]
+
+/** Undefined if the value has no valid tag. */
+export const fieldsFor = (shape: ObjectShape, value: Fields | undefined): readonly Field[] | undefined =>
+  variantsOf(shape)[shape.variants ? tags.indexOf(value?.kind as string) : 0]
+
+/** The value of a `constant` default. */
+export function constantOf(shape: Shape): unknown {
+  if (shape.type === 'tag') return shape.value
+  if (shape.type === 'list') return shape.check === 'min' ? [constantOf(shape.of), constantOf(shape.of)] : []
+  if (shape.type !== 'object')
+    return { text: '1', number: 1, boolean: false, date: new Date(0), set: new Set(), record: {} }[shape.type]
+  const fields = variantsOf(shape)[0]!.filter(({ presence }) => presence !== 'optional')
+  return Object.fromEntries(fields.map(field => [field.name, constantOf(field.shape)]))
+}
+
+const invalid = (): never => refuse('the schema refuses a value')
+
+/** @throws Refusal */
+export function parse(shape: Shape, value: unknown, parsing: Parsing): unknown {
+  if (value instanceof Unknown) return value
+  const coerces = 'coerces' in shape && shape.coerces && (typeof value === 'string' || parsing.library === 'zod')
+  switch (shape.type) {
+    case 'text':
+      if (typeof value !== 'string') return invalid()
+      return shape.tidy === 'trim' ? value.trim() : shape.tidy === 'lower' ? value.toLowerCase() : value
+    case 'number': {
+      const number = coerces && (value !== '' || parsing.library !== 'arktype') ? Number(value) : value
+      return Number.isFinite(number) ? number : invalid()
+    }
+    case 'date': {
+      const date = coerces ? new Date(value as string) : value
+      return date instanceof Date && !Number.isNaN(date.getTime()) ? date : invalid()
+    }
+    case 'boolean':
+      return typeof value === 'boolean' ? value : invalid()
+    case 'tag':
+      return value
+    case 'set':
+      return value instanceof Set ? value : invalid()
+    case 'list':
+      if (!Array.isArray(value)) return invalid()
+      if (shape.check === 'min' && value.length < listLength.min) return invalid()
+      if (shape.check === 'refine' && value.length > listLength.max) return invalid()
+      return value.map(one => parse(shape.of, one, parsing))
+    case 'record':
+      return isFields(value) ? mapFields(value, one => parse(shape.of, one, parsing)) : invalid()
+    case 'object':
+      return isFields(value) ? parseObject(shape, value, parsing) : invalid()
+  }
+}
+
+/** @param input The caller's object to which generated defaults belong. @throws Refusal */
+export function parseObject(shape: ObjectShape, value: Fields, parsing: Parsing, input: object = value): Fields {
+  const output: Record<string, unknown> = {}
+  for (const field of fieldsFor(shape, value) ?? invalid()) {
+    const { name, presence } = field
+    if (value[name] === null && presence === 'nullable') output[name] = null
+    else if (value[name] !== undefined) output[name] = parse(field.shape, value[name], parsing)
+    else if (presence === 'constant') output[name] = constantOf(field.shape)
+    else if (presence === 'generated') output[name] = parsing.generate(input, field, input !== value)
+    else if (presence !== 'optional') invalid()
+  }
+  return output
+}
+
+export const recordKeys = ['k', 'l']
+
+/** A dotted name that a query can use. */
+export interface Leaf {
+  readonly path: string
+  readonly shape: Shape
+  /** The fields on the way to it. Those of a variant or a record count as optional. */
+  readonly way: readonly Field[]
+}
+
+export function leavesOf(shape: Shape, way: readonly Field[] = []): readonly Leaf[] {
+  if (shape.type === 'list') return leavesOf(shape.of, way)
+  if (shape.type === 'record')
+    return leavesOf(shape.of, [...way, { name: recordKeys[0]!, shape: shape.of, presence: 'optional' }])
+  if (shape.type !== 'object') return [{ path: way.map(({ name }) => name).join('.'), shape, way }]
+  const ofVariants = (shape.variants ?? []).flat().map((field): Field => ({ ...field, presence: 'optional' }))
+  const tag = shape.variants ? [variantsOf(shape)[0]![0]!] : []
+  return [...tag, ...shape.fields, ...ofVariants].flatMap(field => leavesOf(field.shape, [...way, field]))
+}
