@@ -279,7 +279,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
         throw invalid(
           `${kind} takes no options in a transaction, which is atomic; for batches, call it on db.collections`,
         )
-      const write = queryWriteOf(kind, this.definition, query, change)
+      const write = queryWriteOf(kind, this.definition, query, change, this.part.access.defaults?.defaults.author)
       return { run: async () => ({ count: (await this.writeByQuery(write)).count }) }
     })
   }

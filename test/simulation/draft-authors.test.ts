@@ -10,7 +10,7 @@ import { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import { arrayRemove } from '../../src/collections/operators.ts'
+import { arrayRemove, patch } from '../../src/collections/operators.ts'
 import { pause } from '../../src/core-ports/pause.ts'
 import { openDrafts } from '../../src/drafts/open-drafts.ts'
 import { EncryptedOutbox } from '../../src/drafts/outbox/encrypted-outbox.ts'
@@ -45,6 +45,8 @@ const mutators = {
   quietly: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note).catch(() => {}),
   convert: (tx: Tx, note: AnyNote) => tx.collections.notes.put({ ...note, text: note.body }),
   pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
+  restyle: (tx: Tx, font: string) => tx.collections.notes.update(1, { style: patch({ font }) }),
+  purge: (tx: Tx, tag: string) => tx.collections.notes.deleteMany({ where: { tag } }),
   async file({ collections: { notes } }: Tx, bodies: string[]) {
     const last = (await notes.find()).at(-1)?.id ?? 0
     await notes.insertMany(bodies.map((body, i) => ({ id: last + 1 + i, body })))
@@ -54,7 +56,7 @@ const mutators = {
   },
 }
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
-type App = Database<Release, Args & { sign: number; pluck: object }>
+type App = Database<Release, Args & { sign: number; pluck: object; restyle: string; purge: string }>
 type Kind = 'peer' | 'guest'
 
 async function scene(kind: Kind, ofRoom: Release) {
@@ -183,6 +185,17 @@ describe('D29', () => {
       expect(await newer.db.collections.notes.get(2)).toEqual({ id: 2, tag: 'new' })
     })
 
+  const plain = release(z.object({ id, style: z.object({}).optional() }))
+  for (const mutator of ['restyle', 'purge'] as const)
+    story('peer', `an older tab does not refuse a call for a new field: ${mutator}`, plain, async given => {
+      const [older, newer] = [await given.open(plain), await given.open(widest)]
+      await given.stored.put({ id: 1 })
+      newer.db.mutate[mutator]('new')
+      void older.send()
+      await given.sleep(20_000)
+      expect(await newer.send()).toEqual(['ok'])
+    })
+
   const variants = (more: object) =>
     release(v.object({ id: v.number(), style: v.variant('kind', [v.object({ kind: v.literal('a'), ...more })]) }))
   story('guest', 'the fields of a variant count', variants({}), async ({ open }) => {
@@ -234,6 +247,21 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
         expect(await given.stored.find()).toEqual([{ id: 1, text: 'old' }, { id: 4 }, { id: 5, text: 'typed' }])
       },
     )
+
+  const defaulted = release(z.object({ id, text, tag: z.string().default('red') }), {
+    version: 2,
+    migrate: ({ body, colour, ...rest }: AnyNote) => ({ ...rest, ...(body && { text: body }), tag: colour }),
+  })
+  story(kind, 'D29 the removal of a renamed field is not lost', defaulted, async ({ open, quit, stored }) => {
+    const { db } = await open(release(z.object({ id, body: text, colour: z.string().default('red') })))
+    await stored.putMany([{ id: 1, text: 'old' }, { id: 2 }])
+    db.mutate.edit({ id: 1, body: undefined })
+    db.mutate.edit({ id: 2, body: undefined })
+    db.mutate.edit({ id: 1, colour: undefined })
+    await db.mutate.edit({ id: 1, body: undefined, text: undefined }).kept
+    await quit(db)
+    expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok', 'ok'])
+  })
 
   const passing = release(type({ id: 'number', 'text?': 'string', 'tag?': 'string' }), migration)
   story(kind, 'D29 so does a schema that passes the former field on', passing, async ({ open, quit, stored }) => {

@@ -59,10 +59,13 @@ export function draftedEdit(
   if (from === version) {
     return over(edit, current => carriedOut(withNames(definition, { write, fields, names, editOf }, current)))
   }
+  // `undefined` leaves a field with a default alone, so the base's value must not be written back.
+  const isWritten = ([field, value]: [string, unknown]): boolean =>
+    write === 'put' || fields[field] !== undefined || value === undefined || !isSame(value, fieldOf(base, field))
   const old: Omit<OldWrite, 'author'> = {
     write,
     from,
-    fields: { ...fields, ...made },
+    fields: Object.fromEntries(Object.entries({ ...fields, ...made }).filter(isWritten)),
     base,
     isOutput: write === 'put' || !!base,
   }

@@ -10,7 +10,7 @@ import type { Fields } from '../format/layout.ts'
 import { isSame } from '../format/values.ts'
 import { withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { mapChange, merged } from '../schema/operators.ts'
+import { mapChange, merged, ValueSet } from '../schema/operators.ts'
 import { drawnIn, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
 import { carriedOut } from '../schema/validation.ts'
 
@@ -26,7 +26,9 @@ export function outputOf(definition: Definition, id: unknown, change: Fields, se
     if (value === undefined || place[0] === definition.key) return value
     if (isOperator(value) && value.kind !== 'arrayUnion') return value
     const part = isOperator(value) ? 'elements' : 'value'
-    const inputs = isOperator(value) ? (value.operand as unknown[]) : [value]
+    // Equal operands are one element, as in a direct call. With their new ids they would differ.
+    const taken = new ValueSet([])
+    const inputs = isOperator(value) ? (value.operand as unknown[]).filter(one => taken.add(one)) : [value]
     const parsers = parsersAt(definition, place, part, known, whole)
     const outputs = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()))
     if (isSame(outputs, inputs)) return value

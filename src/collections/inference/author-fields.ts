@@ -50,6 +50,11 @@ export class AuthorFields implements AuthorCheck {
     this.note(definition, given, paths, results, stored)
   }
 
+  onUndeclared(collection: string, place: Path): void {
+    const definition = this.definitions.find(({ name }) => name === collection)
+    if (definition !== undefined) this.note(definition, {}, [place], [])
+  }
+
   isOlder(collection: string): boolean {
     const definition = this.definitions.find(({ name }) => name === collection)
     const version = definition && this.declared.versionAt(definition, [definition.key])

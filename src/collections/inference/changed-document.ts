@@ -71,7 +71,7 @@ export function* changedDocument(definition: Definition, stored: Fields, change:
   let made: Fields | undefined
   if (Object.values(change).some(value => value === undefined || isOperator(value))) {
     const update = { definition, stored, change, known: merged(stored, change), named, withAuthors, doubtOf }
-    made = yield* settled(update)
+    made = yield* settled(update, defaults)
     plain = plainChange(update)
   }
   const input = merged(stored, plain)
@@ -113,7 +113,7 @@ function holds(found: unknown, output: unknown, input: unknown): boolean {
  * Corrects the values that depend on the schema: those of operators and of removed fields. Returns
  * the schema's output, unless a correction has outdated it.
  */
-function* settled(update: Update): Steps<Fields | undefined> {
+function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Fields | undefined> {
   const { definition, stored, named } = update
   for (const one of named) if (kindOf(one) === 'arrayRemove') one.value = yield* withoutParsed(update, one)
   const unions = named.filter(one => kindOf(one) === 'arrayUnion')
@@ -141,8 +141,10 @@ function* settled(update: Update): Steps<Fields | undefined> {
       corrected.set(one, undefined)
       continue
     }
-    if (output === undefined)
+    if (output === undefined) {
+      defaults?.defaults.author?.onUndeclared(definition.name, place)
       throw refusal(definition, place, 'is not in the schema; check the name, and reach a nested field with patch()')
+    }
     if (isSame(value, output)) continue
     if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
       throw refusal(definition, place, transformed)

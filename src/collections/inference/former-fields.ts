@@ -3,9 +3,10 @@
  * right if `migrate` drops them too, or if the mutator has converted them.
  */
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
+import { fieldOf, isSame, type Path, valueAt, withoutUndefined, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { placeOf } from '../schema/field-tree.ts'
+import { carriedOut, probed } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { Probes, varied } from './probes.ts'
 import { completed } from './without-base.ts'
@@ -41,14 +42,33 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
         place[0] !== path[0] &&
         Boolean(valueAt(given, place)) &&
         !isSame(valueAt(given, place), valueAt(stored, place))
+      const refusal = () =>
+        probes.refusal(`writes the former field "${path.join('.')}"; let its mutator convert the argument`)
+      if (places === undefined) throw refusal()
+      const isRemoval = valueAt(given, path) === undefined
+      // Without the former field, `migrate` may pass on what is stored under the new name.
+      const wanted = isRemoval ? await probes.run(without(input, places)) : meant
       const isStored = (place: Place): boolean =>
         (valueAt(given, path) ?? valueAt(given, place)) === undefined ||
-        [given, ...results].some(one => isSame(valueAt(meant, place), valueAt(one, place)))
-      if (places === undefined || !places.every(place => isStored(place) || isSetAnew(place)))
-        throw probes.refusal(`writes the former field "${path.join('.')}"; let its mutator convert the argument`)
+        [given, ...results].some(one => isSame(valueAt(wanted, place), valueAt(one, place)))
+      const lost = places.filter(place => !isStored(place) && !isSetAnew(place))
+      if (lost.length > 0 && !(isRemoval && (await haveDefaults(definition, results[0]!, lost)))) throw refusal()
       known.set(field, places)
     }
   }
+}
+
+const without = (document: Fields, places: readonly Place[]): Fields =>
+  places.reduce((rest, place) => {
+    const [outer, name] = [place.slice(0, -1), place.at(-1)!]
+    if (valueAt(rest, place) === undefined) return rest
+    return withValueAt(rest, outer, withoutUndefined({ ...(valueAt(rest, outer) as Fields), [name]: undefined }))
+  }, document)
+
+/** In an update, `undefined` leaves such fields as they are. */
+async function haveDefaults(definition: Definition, document: Fields, places: readonly Place[]): Promise<boolean> {
+  const { made } = await carriedOut(probed(definition, without(document, places)))
+  return places.every(place => valueAt(made, place) !== undefined)
 }
 
 /** Where `migrate` puts the value at this path. Undefined if it fails. */

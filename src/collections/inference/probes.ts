@@ -169,7 +169,9 @@ export function varied(value: unknown): unknown {
     if (typeof leaf === 'number') return leaf + 1.25
     if (typeof leaf === 'bigint') return leaf + 1n
     if (typeof leaf === 'boolean') return !leaf
-    return leaf instanceof Date ? shifted(leaf) : `~${typeof leaf === 'string' ? leaf : ''} X,y`
+    return leaf instanceof Date
+      ? new Date(Number(leaf) * 2 || 1e12 + 1)
+      : `~${typeof leaf === 'string' ? leaf : ''} X,y`
   })
 }
 

@@ -55,10 +55,13 @@ export function parsersAt(
   return schemas.length === 0 ? [inDocument] : schemas.map(parserOf)
 }
 
+/** Two runs may fall into one tick, so any time counts, except the usual constant for "never". */
+const mayBeNow = (value: unknown): boolean => areTimesInOrder(value) && Number(value) !== 0
+
 /** The defaults in an output that are random or come from the clock, as a second run shows. */
 export const drawnIn = (input: unknown, output: unknown, second: unknown): Filled =>
   filledIn(output, input).filter(
-    one => !isSame(one[1], valueAt(second, one[0])) || leavesOf(one).some(({ value }) => areTimesInOrder(value)),
+    one => !isSame(one[1], valueAt(second, one[0])) || leavesOf(one).some(({ value }) => mayBeNow(value)),
   )
 
 /** Whether the output has a value that other inputs would get too, as from `catch` or a clamp. */

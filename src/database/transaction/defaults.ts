@@ -72,6 +72,8 @@ export interface DraftWrite {
 export interface AuthorCheck {
   /** Sees each input with the document that it becomes, and the one that this replaces. */
   onWrite(collection: string, given: unknown, document: unknown, stored?: unknown): void
+  /** Sees a field for which a call fails, because this schema lacks it. */
+  onUndeclared(collection: string, place: readonly string[]): void
   /** Whether the author's schema has a lower version. */
   isOlder(collection: string): boolean
   /** @throws VERSION_MISMATCH for a lost value of a schema that is not older. */

@@ -195,9 +195,13 @@ export class PeerChannel implements DraftChannel {
     const argument = await life.argumentOf(draft, 'here')
     tx.assertOpen()
     attempt.running = Promise.resolve(mutators.get(draft.mutator)!(tx, argument))
-    await attempt.running
-    await (tx.isAcross ? tx.documentsWritten() : tx.finishDocuments())
-    authorCheck?.assertKnown()
+    try {
+      await attempt.running
+      await (tx.isAcross ? tx.documentsWritten() : tx.finishDocuments())
+    } finally {
+      // A failure may be due to such a field, too.
+      authorCheck?.assertKnown()
+    }
     if (authorCheck !== undefined) await authorCheck.assertMigrated()
     if (inserted.size > 0) attempt.inserted.set(draft.serial, [...inserted])
     tx.assertOpen()

@@ -98,6 +98,25 @@ const asDraft: Update = async (schema, stored, change) => run(schema, drafted(sc
 const migrated: Update = async (schema, stored, change) =>
   run(schema, { ...drafted(schema, change), base: stored }, stored, 2)
 
+describe('over a migration and the write of another user', () => {
+  const schema = z.object({ id: z.string(), seen: z.date().default(new Date(0)) })
+  const [base, stored] = [0, 5].map(ms => ({ id: 'a', seen: new Date(ms) }))
+
+  it('undefined leaves a field with a default alone', async () => {
+    const argument = { ...drafted(schema, { seen: undefined }), base, made: { seen: base!.seen } }
+    expect(await run(schema, argument, stored!, 2)).toEqual(stored)
+  })
+
+  it('a date of 1970 is written', async () => {
+    expect(await run(schema, { ...drafted(schema, { seen: new Date(0) }), base }, stored!, 2)).toEqual(base)
+  })
+})
+
+it('arrayRemove does not take a default of 1970 for the clock', async () => {
+  const schema = z.object({ id: z.string(), list: z.array(z.object({ seen: z.date().default(new Date(0)) })) })
+  expect(await direct(schema, { id: 'a', list: [] }, { list: arrayRemove({}) })).toEqual({ id: 'a', list: [] })
+})
+
 describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure }) => {
   describe.each(Object.entries({ direct, asDraft, migrated }))('%s', (_, update) => {
     it.each<[string, Row, Row]>([
@@ -109,6 +128,11 @@ describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure
       ['removes an element without its default', { shares: arrayRemove({ user: 'bob' }) }, { shares: [ada] }],
     ])('%s', async (_, change, effect) => {
       expect(await update(schema, block, change)).toEqual({ ...block, ...effect })
+    })
+
+    it('adds equal operands once, although each would get its own id', async () => {
+      const result = await update(schema, block, { options: arrayUnion({ text: 'new' }, { text: 'new' }) })
+      expect(result).toMatchObject({ options: [...block.options, { text: 'new' }] })
     })
 
     it('refuses what cannot have its effect', async () => {

@@ -9,6 +9,7 @@ import { keyText } from '../../../base/key-map.ts'
 import { EntryReader } from '../../../core-ports/entries.ts'
 import { batchOpsMax } from '../../../core-ports/limits.ts'
 import type { TransactionAccess } from '../../../database/collection-layer.ts'
+import type { AuthorCheck } from '../../../database/transaction/defaults.ts'
 import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
 import { isRecord } from '../../format/values.ts'
 import { documentIn, Filter, type Match, type Visit } from '../../query/filter.ts'
@@ -47,9 +48,15 @@ export interface QueryWriter {
 }
 
 /** Takes the arguments as they are now. @throws VALIDATION, and as `find`. */
-export function queryWriteOf(kind: QueryWrite['kind'], definition: Definition, query: unknown, change?: unknown) {
+export function queryWriteOf(
+  kind: QueryWrite['kind'],
+  definition: Definition,
+  query: unknown,
+  change?: unknown,
+  author?: AuthorCheck,
+) {
   const taken = isRecord(change) ? takenChange(definition, change) : change
-  const write: QueryWrite = { kind, query: strictQuery(kind, definition, query), change: taken }
+  const write: QueryWrite = { kind, query: strictQuery(kind, definition, query, author), change: taken }
   // A wrong change is refused even if no document is selected.
   if (kind === 'updateMany') updateOf(definition, 0, change)
   return write

@@ -4,6 +4,7 @@
  */
 
 import { invalid, isArray, shown } from '../../../core-ports/options.ts'
+import type { AuthorCheck } from '../../../database/transaction/defaults.ts'
 import { fieldOf, isRecord } from '../../format/values.ts'
 import { copyOfQuery, type GivenQuery } from '../../query/given.ts'
 import { planWithoutCatalog } from '../../query/plan.ts'
@@ -19,7 +20,7 @@ const optional = ['orderBy', 'reverse', 'offset', 'limit', 'after', 'include']
  * Returns a copy without `include`, so that the query of a list can be passed.
  * @throws VALIDATION, and as `find`.
  */
-export function strictQuery(call: string, definition: Definition, given: unknown): GivenQuery {
+export function strictQuery(call: string, definition: Definition, given: unknown, author?: AuthorCheck): GivenQuery {
   if (!isRecord(given)) throw invalid(`${call} takes a query, not ${shown(given)}; {} selects all documents`)
   const query = { ...copyOfQuery(given), include: undefined }
   // This also limits the depth of what follows.
@@ -52,7 +53,9 @@ export function strictQuery(call: string, definition: Definition, given: unknown
   for (const [part, value] of Object.entries(query)) if (!optional.includes(part)) assertDefined(value, part)
   for (const field of fieldsIn([query.where, query.orderBy])) {
     const others = fieldsOf(definition).insteadOf(field)
-    if (others !== undefined) throw lacksField(call, definition, field, `it has ${others.join(', ')}`)
+    if (others === undefined) continue
+    author?.onUndeclared(definition.name, field.split('.'))
+    throw lacksField(call, definition, field, `it has ${others.join(', ')}`)
   }
   assertExclusionsFit(definition, query.where)
   const { filter } = query

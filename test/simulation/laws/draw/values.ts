@@ -94,7 +94,7 @@ function editFor(field: Field, shown: unknown, dice: Dice): unknown {
   return (dice.chance('operator', 70) ? operatorFor(field.shape, shown, dice) : undefined) ?? valueFor(field, dice)
 }
 
-/** What a form sends back: the shown value, perhaps reordered, or with its optional fields cleared. */
+/** What a form sends back: the shown value, perhaps reordered, or without its optional fields. */
 function copyOf(shape: Shape, shown: unknown, dice: Dice): unknown {
   if (Array.isArray(shown)) return shown.toReversed()
   if (shape.type !== 'object' || !isFields(shown) || dice.chance('uncleared', 30))

@@ -23,7 +23,7 @@ export interface ObjectShape {
 export interface Field {
   readonly name: string
   readonly shape: Shape
-  /** `constant` and `generated` are defaults. A generated text is random, and a date is the time. */
+  /** `constant` and `generated` are defaults. A generated text is random; a date is the time. */
   readonly presence: 'required' | 'optional' | 'nullable' | 'constant' | 'generated'
 }
 
