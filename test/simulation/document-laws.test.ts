@@ -20,7 +20,7 @@ beforeAll(async () => {
 
 afterAll(() => void process.stdout.write(`${tally.text()}\n`))
 
-test.each(seedsOf(2, 5000))('the laws hold for the cases of seed %i', async seed => {
+test.each(seedsOf(1, 5000))('the laws hold for the cases of seed %i', async seed => {
   const property = fc.asyncProperty(cases, async drawn => tally.add(drawn, await checkLaws(drawn, released)))
   const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
   // The transcript of the shrunk case says more than its seeds.

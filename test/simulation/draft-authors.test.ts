@@ -196,6 +196,18 @@ describe('D29', () => {
       expect(await newer.send()).toEqual(['ok'])
     })
 
+  const styled = (name: string) => z.object({ id, style: z.object({ [name]: text }).default({ [name]: 'serif' }) })
+  story('peer', 'a shown default gets the new names of its fields', release(styled('font')), async given => {
+    const { db, show } = await given.open()
+    await show()
+    db.mutate.save({ id: 1 })
+    await given.sleep()
+    await given.quit(db)
+    const next = await given.open(release(styled('face'), { version: 2 }))
+    expect(await next.send()).toEqual(['ok'])
+    expect(await next.db.collections.notes.get(1)).toEqual({ id: 1, style: { face: 'serif' } })
+  })
+
   const variants = (more: object) =>
     release(v.object({ id: v.number(), style: v.variant('kind', [v.object({ kind: v.literal('a'), ...more })]) }))
   story('guest', 'the fields of a variant count', variants({}), async ({ open }) => {

@@ -57,7 +57,10 @@ export function* validatedWithDefaults(
   // Inputs without a digest, such as instances of classes, may differ.
   if (earlier !== undefined && earlier.fields.length > 0 && earlier.input !== 0 && earlier.input === write().input) {
     const isOlder = (earlier.version ?? 1) < version
-    made = withAll(made, isOlder ? yield* stillValid(definition, given, earlier.fields) : earlier.fields)
+    const kept = isOlder ? yield* stillValid(definition, given, earlier.fields) : earlier.fields
+    // An object that is a default may have gained fields, or have them under new names.
+    const gained = isOlder ? earlier.fields.flatMap(([path, value]) => filledIn(valueAt(made, path), value, path)) : []
+    made = withAll(made, [...kept, ...gained])
     if (draft !== undefined) draft.hasDefaults = true
     // The earlier record stands, unless it is of 0.4, or the schema has gained a default.
     if (earlier.elements !== undefined && filledIn(made, given).length === earlier.fields.length) return made

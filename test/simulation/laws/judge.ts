@@ -1,7 +1,7 @@
 /** Compares what a database does with the model's verdicts, and keeps the transcript of a case. */
 import type { Call, State, Verdict } from './model/collection.ts'
 import { unify } from './model/values.ts'
-import { type Doubt, Refusal } from './model/verdict.ts'
+import { codesOf, type Doubt, Refusal } from './model/verdict.ts'
 import { callText, textOf } from './text.ts'
 
 export type Law = 'Same' | 'Effect' | 'Selection' | 'Index' | 'Cause' | 'Released'
@@ -67,7 +67,7 @@ export class Judge {
     }
     const [doubt] = verdict.doubts
     if (isRefused) {
-      if (doubt === undefined || !['VALIDATION', 'ABSENT'].includes(`${outcome.code}`))
+      if (doubt === undefined || !codesOf(verdict.doubts).includes(`${outcome.code}`))
         this.fail('Cause', 'the model knows no cause for this refusal')
       return record(doubt, doubt)
     }

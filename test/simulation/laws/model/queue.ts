@@ -4,7 +4,7 @@ import { isOperator } from './change.ts'
 import { type Call, Defaults, nextId, type State, type Verdict, verdictOn } from './collection.ts'
 import { namesOf } from './query.ts'
 import { contains, isFields, isGenerated } from './values.ts'
-import { type Doubt, Refusal } from './verdict.ts'
+import { codesOf, type Doubt, Refusal } from './verdict.ts'
 
 export interface Pending {
   readonly call: Call
@@ -88,7 +88,7 @@ export class Queue {
     if (regenerates) draft.defaults.forgetThoseOfRun()
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults)
     if (verdict instanceof Refusal)
-      return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, 'ABSENT', 'VALIDATION']) : verdict
+      return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict
     if (verdict.absent.length > 0) {
       const shown = verdictOn(screen, call, draft.defaults)
       const wasShown = !(shown instanceof Refusal) && shown.absent.length < verdict.absent.length

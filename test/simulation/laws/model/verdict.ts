@@ -39,3 +39,10 @@ export type Doubt =
   | 'a mutator passes a field under its former name'
   | 'a draft builds on one that has ended otherwise than shown'
   | 'a pending arrayRemove finds nothing'
+
+/** A default takes the place of a stripped value, and may collide before the loss is noticed. */
+export const codesOf = (doubts: readonly Doubt[]): readonly string[] => [
+  'VALIDATION',
+  'ABSENT',
+  ...(doubts.includes('a mutator passes a field under its former name') ? ['UNIQUE'] : []),
+]
