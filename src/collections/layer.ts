@@ -58,8 +58,8 @@ export function layerOf<C extends CollectionDefinitions>(
   return {
     declared,
     layoutOf: catalog => rowLayoutOf(catalog, declared),
-    draftedArgument: (collection, ...call) =>
-      draftedArgument(declared.find(({ name }) => name === collection)!, ...call, recent),
+    draftedArgument: (collection, write, given, isDrafted) =>
+      draftedArgument(declared.find(({ name }) => name === collection)!, write, given, recent, isDrafted),
     fields: () => (fields ??= encodeFields(declared)),
     authorCheck: ofAuthor => new AuthorFields(declared, ofAuthor),
     draftDocuments: draftDocuments(recent),

@@ -115,8 +115,16 @@ export interface RowLayout {
 export interface CollectionLayer<C> {
   readonly layoutOf: (catalog: Uint8Array) => RowLayout | undefined
   readonly declared: readonly DeclaredCollection[]
-  /** @throws VALIDATION, INVALID_KEY */
-  draftedArgument(collection: string, write: DraftedWrite, given: readonly unknown[]): DraftedArgument
+  /**
+   * @param isDrafted Whether the screen may show a draft's change in the document of this name.
+   * @throws VALIDATION, INVALID_KEY
+   */
+  draftedArgument(
+    collection: string,
+    write: DraftedWrite,
+    given: readonly unknown[],
+    isDrafted?: (document: string) => boolean,
+  ): DraftedArgument
   /** Encodes which fields the schemas declare, for a host or another tab. */
   readonly fields: () => Uint8Array
   /** @param ofAuthor Its `fields`. */

@@ -44,9 +44,11 @@ export class Drafts implements Live<readonly Draft[]> {
     const known = Object.freeze(Object.fromEntries(Object.keys(options.mutators).map(name => [name, caller(name)])))
     // A host runs every draft, so a function here is only a preview.
     this.mutate = elsewhere === undefined ? known : byName(caller, known)
+    const isDrafted = (document: string): boolean =>
+      driver.state.listed.all.some(({ isOfApp, target }) => isOfApp || target?.name === document)
     this.draft = draftCollections(
       collections?.declared.map(({ name }) => name) ?? [],
-      (...given) => collections!.draftedArgument(...given),
+      (...given) => collections!.draftedArgument(...given, isDrafted),
       (mutator, argument) => driver.make(mutator, driver.creators.withLikely(mutator, argument)),
     )
     if (options.former !== undefined) options.former.onChange = () => this.tell()

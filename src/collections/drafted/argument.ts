@@ -44,6 +44,7 @@ export function draftedArgument(
   write: DraftedWrite,
   [first, second]: readonly unknown[],
   recent: RecentDocuments,
+  isDrafted: (document: string) => boolean = () => true,
 ): DraftedArgument {
   const { name, key, version } = definition
   const seen = (id: unknown, source?: 'screen' | 'commit'): Fields | undefined => {
@@ -76,7 +77,9 @@ export function draftedArgument(
   const given = takenChange(definition, second)
   const output = outputOf(definition, first, given, () => seen(first))
   const change = { ...given, ...output }
-  const previewed = previewedIn(change, source => seen(first, source))
+  const previewed = previewedIn(change, source => seen(first, source)).filter(() =>
+    isDrafted(documentName(name, first)),
+  )
   const names: DeclaredNames = { ...namesOf(write, first, change), ...(previewed.length > 0 && { previewed }) }
   assertChange(definition, first, given, names['variants'] as Variant[] | undefined)
   warnOfStripped(definition, withoutOperators(given))
@@ -127,9 +130,9 @@ function previewedIn(change: Fields, read: (source: 'screen' | 'commit') => Fiel
     const [shown, committed] = [read('screen'), read('commit')].map(
       one => one && new ValueSet([valueAt(one, place)].flat()),
     )
-    // Without a committed document, a text or number is taken to be stored as it was shown.
+    // A text or a number has no defaults, so it is stored as it was shown.
     for (const one of value.operand as unknown[])
-      if (shown?.has(one) && !(committed?.has(one) ?? typeof one !== 'object')) digests.push(digestOf(one))
+      if (typeof one === 'object' && shown?.has(one) && !committed?.has(one)) digests.push(digestOf(one))
   })
   return digests
 }

@@ -8,10 +8,13 @@ import { unpackOperators } from '../../database/drafted-operators.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
-import { fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import { fieldOf, isRecord, isSame, type Path, withoutFieldAt, withoutUndefined } from '../format/values.ts'
 import { documentOf } from '../inference/migrated-document.ts'
+import { missingIn } from '../inference/unknown-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { applied, withoutOperators } from '../schema/operators.ts'
+import { carriedOut, probed } from '../schema/validation.ts'
 import { replacedOf, updateOf } from '../write/edits.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
@@ -60,12 +63,15 @@ export function targetOf(
     async madeOn(base) {
       if (isOld) return undefined
       const edit = write === 'put' ? replacedOf(definition, fields) : updateOf(definition, id, fields)
-      const result = (await edit.decide(base))!
-      const given: Fields = { ...base, ...fields }
-      const names = Object.keys(write === 'put' ? given : withoutOperators(fields)).filter(
-        one => !isSame(given[one], fieldOf(result, one)),
-      )
-      return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
+      const differing = async (stored: Fields): Promise<Fields | undefined> => {
+        const result = (await edit.decide(stored))!
+        const given: Fields = { ...stored, ...fields }
+        const names = Object.keys(write === 'put' ? given : withoutOperators(fields)).filter(
+          one => !isSame(given[one], fieldOf(result, one)),
+        )
+        return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
+      }
+      return (await differing(base)) && differing(await withoutOtherVariants(definition, base))
     },
     after(base, made) {
       if (write === 'insert') return base ?? fields
@@ -79,6 +85,14 @@ export function targetOf(
     },
     isSame,
   }
+}
+
+/** `after` runs no schema, so a base may have the fields of a variant that a draft has left. */
+async function withoutOtherVariants(definition: Definition, base: Fields): Promise<Fields> {
+  const { made } = await carriedOut(probed(definition, base))
+  const fields = fieldsOf(definition)
+  const isDeclared = (path: Path): boolean => fields.allPlaces().some(place => isSame(place, fields.generalized(path)))
+  return missingIn(made, base).filter(isDeclared).reduce(withoutFieldAt, base)
 }
 
 /** As `EditedCollection.updated`. */

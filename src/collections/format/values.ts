@@ -33,6 +33,13 @@ export function withValueAt<T>(whole: T, [step, ...rest]: Path, value: unknown):
   return changed as T
 }
 
+export function withoutFieldAt(whole: Fields, path: Path): Fields {
+  if (valueAt(whole, path) === undefined) return whole
+  const outer = path.slice(0, -1)
+  const { [path.at(-1)!]: _, ...rest } = valueAt(whole, outer) as Fields
+  return withValueAt(whole, outer, rest)
+}
+
 /** Returns the same object if all its fields have values. */
 export function withoutUndefined(fields: Fields): Fields {
   if (!Object.values(fields).includes(undefined)) return fields

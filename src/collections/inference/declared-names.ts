@@ -56,7 +56,7 @@ export function declaredNames(
   return found
 }
 
-const objectsAt = (value: unknown, place: Place): Fields[] => {
+export const objectsAt = (value: unknown, place: Place): Fields[] => {
   if (isArray(value)) return value.flatMap(element => objectsAt(element, place))
   if (!isRecord(value)) return []
   return place.length === 0 ? [value] : objectsAt(fieldOf(value, place[0]!), place.slice(1))

@@ -3,7 +3,7 @@
  * right if `migrate` drops them too, or if the mutator has converted them.
  */
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isSame, type Path, valueAt, withoutUndefined, withValueAt } from '../format/values.ts'
+import { fieldOf, isSame, type Path, valueAt, withoutFieldAt, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { placeOf } from '../schema/field-tree.ts'
 import { carriedOut, probed } from '../schema/validation.ts'
@@ -47,7 +47,7 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
       if (places === undefined) throw refusal()
       const isRemoval = valueAt(given, path) === undefined
       // Without the former field, `migrate` may pass on what is stored under the new name.
-      const wanted = isRemoval ? await probes.run(without(input, places)) : meant
+      const wanted = isRemoval ? await probes.run(places.reduce(withoutFieldAt, input)) : meant
       const isStored = (place: Place): boolean =>
         (valueAt(given, path) ?? valueAt(given, place)) === undefined ||
         [given, ...results].some(one => isSame(valueAt(wanted, place), valueAt(one, place)))
@@ -58,16 +58,9 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
   }
 }
 
-const without = (document: Fields, places: readonly Place[]): Fields =>
-  places.reduce((rest, place) => {
-    const [outer, name] = [place.slice(0, -1), place.at(-1)!]
-    if (valueAt(rest, place) === undefined) return rest
-    return withValueAt(rest, outer, withoutUndefined({ ...(valueAt(rest, outer) as Fields), [name]: undefined }))
-  }, document)
-
 /** In an update, `undefined` leaves such fields as they are. */
 async function haveDefaults(definition: Definition, document: Fields, places: readonly Place[]): Promise<boolean> {
-  const { made } = await carriedOut(probed(definition, without(document, places)))
+  const { made } = await carriedOut(probed(definition, places.reduce(withoutFieldAt, document)))
   return places.every(place => valueAt(made, place) !== undefined)
 }
 

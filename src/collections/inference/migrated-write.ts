@@ -15,7 +15,7 @@ import { applied, mapChange } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { changedDocument } from './changed-document.ts'
-import { declaredNames, type NamesAt, namesIn, withFieldsOf } from './declared-names.ts'
+import { declaredNames, type NamesAt, namesIn, objectsAt, withFieldsOf } from './declared-names.ts'
 import { assertConverted } from './former-fields.ts'
 import { partnersOf } from './list-pairs.ts'
 import {
@@ -122,7 +122,9 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
     onlyAbsent: true,
   }
   const whole = mapChange(fields, (value, place) => withFieldsOf(value, valueAt(current, place), schemas, place))
-  const doubtOf = () => `is of version ${old.from}`
+  // The texts and numbers of the base were seen to stay as they are.
+  const doubtOf = (operand: unknown) =>
+    typeof operand === 'object' || base === undefined ? `is of version ${old.from}` : undefined
   const run = async (change: Fields) => carriedOut(changedDocument(definition, current, change, { doubtOf }))
   // The operators may need the other fields of the change, such as a new tag.
   const result = await run(whole).catch(() => run(ofNames(whole)))
@@ -239,7 +241,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
       }
     }
     for (const place of copies) {
-      const author: NamesAt = inner => old.author([name, ...inner.slice(place.length)])
+      const author = await namesAfter(merging, name, place)
       document = withPlace(
         document,
         place,
@@ -248,6 +250,30 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
     }
   }
   return document as Fields
+}
+
+/**
+ * The names that the author declares inside a field, and those that `migrate` makes of them. So a
+ * part that the change leaves out is removed under its new name, too.
+ */
+async function namesAfter({ probes, old, before, after }: Merging, name: string, place: Place): Promise<NamesAt> {
+  const filled = (value: unknown, at: Place): unknown => {
+    if (isArray(value)) return value.map(one => filled(one, at))
+    if (!isRecord(value)) return value
+    const names = [...(old.author(at) ?? []), ...Object.keys(value)].map(String)
+    return Object.fromEntries(names.map(one => [one, filled(fieldOf(value, one) ?? '~', [...at, one])]))
+  }
+  const input = { ...after.input, [name]: filled(after.input[name], [name]) }
+  const result = isSame(input[name], after.input[name]) ? undefined : await probes.run(input)
+  const keysAt = (document: unknown, at: Place): string[] => objectsAt(document, at).flatMap(Object.keys)
+  const known = new Map<string, ReturnType<NamesAt>>()
+  return inner => {
+    const [former, text] = [[name, ...inner.slice(place.length)], JSON.stringify(inner)]
+    if (known.has(text)) return known.get(text)
+    const [declared, passed] = [old.author(former), new Set(keysAt([input, old.base], former))]
+    const gained = keysAt([result, before?.steady], inner).filter(one => !passed.has(one))
+    return known.set(text, declared && new Set([...declared, ...gained])).get(text)
+  }
 }
 
 /** Each derived place has to be stored as the base has it, or as this update wants it. */

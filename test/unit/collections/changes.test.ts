@@ -5,6 +5,7 @@ import * as v from 'valibot'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { arrayRemove, arrayUnion, collection, open, patch } from '../../../platform/node/entry.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
@@ -275,6 +276,25 @@ it('arrayRemove is refused if a pending draft has shown its element otherwise th
   connect()
   await removals[1]
   await expect(removals[2]).rejects.toThrow('came from a pending draft')
+})
+
+it('a draft removes what another user has added and removed, and a drafted text twice', async () => {
+  const { db, connect, core } = await (await offlineDevice(rowsWith(z.looseObject({ id: z.string() })), {}))()
+  const other = createDatabase(core, undefined, {
+    collections: collectionLayer(rowsWith(z.looseObject({ id: z.string() }))),
+  })
+  await db.collections.rows.put({ id: 'a', list: [] })
+  const live = db.collections.rows.liveOne('a')
+  onTestFinished(live.subscribe(() => {}))
+  await live.ready
+  await other.collections.rows.put({ id: 'a', list: [{ at: 1 }] })
+  await shownBy(live, row => (row!['list'] as []).length > 0)
+  const drafts = [arrayRemove({ at: 1 }), arrayUnion('x')].map(list => db.draft.rows.update('a', { list }))
+  await live.ready
+  drafts.push(...[1, 2].map(() => db.draft.rows.update('a', { list: arrayRemove('x') })))
+  await other.collections.rows.put({ id: 'a', list: [] })
+  connect()
+  await expect(Promise.all(drafts.map(({ committed }) => committed))).resolves.toHaveLength(4)
 })
 
 it('the declared fields of a loose object can be its key and columns', async () => {

@@ -7,6 +7,7 @@ import { z as z3 } from 'zod/v3'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
+import { patch } from '../../../src/collections/operators.ts'
 import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { Draft } from '../../../src/index.ts'
 import { offlineDevice } from './device.ts'
@@ -68,6 +69,31 @@ describe.each(Object.entries(migrations))('D11 %s', (_, migration) => {
 
 const joined = releasesOf(migrations['a join']!)
 const ab = { first: 'A', last: 'B' }
+
+test.each([{ old: 'x' }, {}])('D11 an object replaces its renamed parts, on the base %j', async part => {
+  const schemaOf = (shape: z.ZodRawShape) => z.object({ id: z.string(), part: z.object(shape).partial() })
+  const migrate = ({ id, part: { old, ...rest } }: { id: string; part: Row }) => ({
+    id,
+    part: { ...rest, ...(old !== undefined && { renamed: old }) },
+  })
+  const second = rowsWith(schemaOf({ renamed: z.string(), added: z.string() }), { version: 2, migrate })
+  const { rows, upgrade } = await deviceWith([rowsWith(schemaOf({ old: z.string() })), second], { part })
+  rows.update('a', { part: {} } as Row)
+  expect((await upgrade({ part: { renamed: 'x', added: 'y' } })).row).toEqual({ id: 'a', part: { added: 'y' } })
+})
+
+test('D18 a base brings back no field of a variant that an earlier draft has left', async () => {
+  const variants = [
+    z.object({ kind: z.literal('box'), side: z.number() }),
+    z.object({ kind: z.literal('dot') }),
+  ] as const
+  const schema = z.object({ id: z.string(), shape: z.discriminatedUnion('kind', variants) })
+  const releases = [rowsWith(schema), rowsWith(schema, { version: 2 })] as const
+  const { rows, upgrade } = await deviceWith(releases, { shape: { kind: 'box', side: 1 } })
+  rows.update('a', { shape: patch({ kind: 'dot' }) } as Row)
+  rows.update('a', { shape: { kind: 'dot' } } as Row)
+  expect((await upgrade()).row).toEqual({ id: 'a', shape: { kind: 'dot' } })
+})
 
 test('D18 a released draft gets its base if the device still has the former document', async () => {
   const device = await deviceWith(joined, ab)
