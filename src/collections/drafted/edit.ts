@@ -78,7 +78,7 @@ export function draftedEdit(
       const based = isOld ? { ...old, base: storedFields(stored, name) } : old
       const author = namesFor(names, merged(based.base, fields))
       const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
-      return (await loadOverMigration()).migratedWrite(quiet, { ...based, author }, current, update)
+      return (await loadOverMigration()).migratedWrite(quiet, { ...based, author, defaults }, current, update)
     })
   return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))
 }

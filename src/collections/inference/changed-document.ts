@@ -199,12 +199,14 @@ function* withoutParsed(update: Update, { place, passed, value }: Named): Steps<
     for (const [i, output] of outputs.entries()) {
       if (output === undefined) continue
       const whole = withStripped(output, missed[i])
-      const isStored = present.has(output) || known.has(whole)
+      // A field that this schema strips may be a renamed one, which tells the elements apart.
+      const parsed = update.doubtOf(missed[i]) === undefined ? output : whole
+      const isStored = present.has(parsed) || known.has(whole)
       if (isStored && (yield* hasFallback(parse, missed[i], output))) {
         if (isRecord(output)) doubts[i] ??= 'has a value that the schema replaces'
         continue
       }
-      removed.add(output)
+      removed.add(parsed)
       sought.add(whole)
       if (isStored) found.add(i)
       else if (drawnIn(missed[i], output, second[i]).length > 0) doubts[i] ??= 'lacks a value that the schema generates'

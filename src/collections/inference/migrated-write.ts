@@ -10,6 +10,7 @@ import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
+import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { applied, mapChange } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
@@ -42,6 +43,8 @@ export interface OldWrite {
   readonly isOutput: boolean
   readonly author: NamesAt
   readonly base: Fields | undefined
+  /** What earlier runs have drawn, as for an object that a patch creates. */
+  readonly defaults?: DefaultsIn | undefined
 }
 
 /** What an ordinary `update` makes of a document. */
@@ -125,7 +128,7 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
   // The texts and numbers of the base were seen to stay as they are.
   const doubtOf = (operand: unknown) =>
     typeof operand === 'object' || base === undefined ? `is of version ${old.from}` : undefined
-  const run = async (change: Fields) => carriedOut(changedDocument(definition, current, change, { doubtOf }))
+  const run = async (change: Fields) => carriedOut(changedDocument(definition, current, change, { doubtOf, defaults: old.defaults }))
   // The operators may need the other fields of the change, such as a new tag.
   const result = await run(whole).catch(() => run(ofNames(whole)))
   return {
@@ -141,6 +144,14 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
 const isGuarded = ({ old, before }: Merging): boolean => old.write === 'update' && before !== undefined
 
 const placesOf = ({ copies, derived }: Route): Place[] => [...copies, ...derived]
+
+/** The value with a placeholder for each part that it leaves out, and its author declares. */
+function filled(value: unknown, at: Place, author: NamesAt): unknown {
+  if (isArray(value)) return value.map(one => filled(one, at, author))
+  if (!isRecord(value)) return value
+  const names = [...(author(at) ?? []), ...Object.keys(value)].map(String)
+  return Object.fromEntries(names.map(one => [one, filled(fieldOf(value, one) ?? '~', [...at, one], author)]))
+}
 
 async function routeOf(merging: Merging, name: string): Promise<Route> {
   const { probes, old, current, after } = merging
@@ -168,6 +179,8 @@ async function routeOf(merging: Merging, name: string): Promise<Route> {
     const [other] = await probes.samples([{ ...(varied(after.input) as Fields), [name]: fieldOf(after.input, name) }])
     places.push(...(other === undefined ? [] : await probes.dependents(other, name, [former])))
   }
+  const whole = filled(after.input[name], [name], old.author)
+  if (!isSame(whole, after.input[name])) places.push(...(await probes.effectOf(after, { [name]: whole })).places)
   const derived = places.filter(place => !touches(copies, place))
   // Of an object that depends on the field, only the parts that do are written.
   const isOuter = (place: Place): boolean => derived.some(one => one.length > place.length && touches([one], place))
@@ -257,13 +270,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
  * part that the change leaves out is removed under its new name, too.
  */
 async function namesAfter({ probes, old, before, after }: Merging, name: string, place: Place): Promise<NamesAt> {
-  const filled = (value: unknown, at: Place): unknown => {
-    if (isArray(value)) return value.map(one => filled(one, at))
-    if (!isRecord(value)) return value
-    const names = [...(old.author(at) ?? []), ...Object.keys(value)].map(String)
-    return Object.fromEntries(names.map(one => [one, filled(fieldOf(value, one) ?? '~', [...at, one])]))
-  }
-  const input = { ...after.input, [name]: filled(after.input[name], [name]) }
+  const input = { ...after.input, [name]: filled(after.input[name], [name], old.author) }
   const result = isSame(input[name], after.input[name]) ? undefined : await probes.run(input)
   const keysAt = (document: unknown, at: Place): string[] => objectsAt(document, at).flatMap(Object.keys)
   const known = new Map<string, ReturnType<NamesAt>>()

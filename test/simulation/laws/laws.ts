@@ -15,6 +15,7 @@ const current: Builds = [thisBuild, thisBuild]
 const rightByLuck: readonly string[] = [
   'a pending arrayRemove finds nothing',
   'a mutator passes a field under its former name',
+  'the mutator has created another id',
 ] satisfies Doubt[]
 
 const direct = (steps: readonly Step[]): Step[] => steps.map(step => ({ ...step, path: 'direct' }))

@@ -9,11 +9,11 @@ import { callFor } from './draw/calls.ts'
 import type { Case, Step } from './draw/cases.ts'
 import { Judge, type Law, lawOf, outcomeOf, Violation } from './judge.ts'
 import { type App, newName, nextApp, type Release } from './model/app.ts'
-import { replacesObject } from './model/change.ts'
+import { isOperator, replacesObject } from './model/change.ts'
 import { type Call, Defaults, listOf, migrated, type State, verdictOn } from './model/collection.ts'
 import { mayCreate, type Pending, Queue } from './model/queue.ts'
 import type { Leaf } from './model/schema.ts'
-import { contains, isFields } from './model/values.ts'
+import { contains, isFields, isGenerated } from './model/values.ts'
 import { Refusal } from './model/verdict.ts'
 import { byQuery, draftOf, type Handle, isRead, needsMutator, perform } from './paths.ts'
 import { isHosted, type Page, Site } from './site.ts'
@@ -215,7 +215,11 @@ class Scenario {
   private async judgeDrafts(release?: Release): Promise<void> {
     const [{ judge }, { role, rival, isWatched }] = [this, this.drawn]
     if (!(await this.areDecided())) judge.fail('Effect', 'a draft stays pending')
-    const regenerates = isHosted(role) || rival.length > 0 || release !== undefined
+    // A peer has to keep the defaults by which a later draft finds its element (D9).
+    const isRemoval = (part: unknown) => isOperator(part) && part.$ === 'arrayRemove' && contains(part, isGenerated)
+    const mustKeep = [...this.pending.values()].some(({ call }) => contains(call, isRemoval))
+    const renamesDefault = release?.kind === 'rename' && release.field.presence === 'generated'
+    const regenerates = isHosted(role) || renamesDefault || (!mustKeep && (rival.length > 0 || release !== undefined))
     const queue = new Queue({ release, isWatched, regenerates, hasRival: rival.length > 0 })
     for (const [id, draft] of this.pending) {
       const refused = this.page.db.drafts.current!.find(one => one.id === id)

@@ -47,8 +47,9 @@ export class Defaults {
   }
 
   /** Only a run knows that a patch creates an object, or that a change switches the variant. */
-  forgetThoseOfRun(): void {
+  forgetThoseOfRun(): boolean {
     for (const change of this.changes) this.byInput.delete(change)
+    return this.changes.size > 0
   }
 }
 

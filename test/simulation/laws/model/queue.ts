@@ -49,7 +49,8 @@ export class Queue {
   private readonly journey: Journey
   /** The ids of documents whose creation was refused, or has taken another id. */
   private readonly lost = new Map<unknown, 'refused' | 'moved'>()
-  private hasRunMutator = false
+  /** Whether a run has generated defaults, and not the call. */
+  private hasGenerated = false
   private readonly refused: Pending[] = []
 
   constructor(journey: Journey) {
@@ -62,7 +63,7 @@ export class Queue {
     const { call, screen } = draft
     const shownId = idOf(call, screen)
     if (wasRefused) this.refused.push(draft)
-    this.hasRunMutator ||= draft.isMutator
+    this.hasGenerated ||= draft.isMutator
     if (wasRefused && 'document' in call) this.lost.set(shownId, 'refused')
     else if (shownId !== idOf(call, state)) this.lost.set(shownId, 'moved')
     else if ('document' in call && this.lost.has(shownId)) this.lost.set(shownId, 'refused')
@@ -75,17 +76,17 @@ export class Queue {
     if (loss === 'moved' && isWatched && screen.documents.has(idOf(call, screen) as string))
       return new Refusal('the mutator has created another id', ['ABSENT'])
     const hasOtherBase = hasRival || this.refused.length > 0
-    const doubts: Doubt[] = []
+    const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
     if (
       loss !== undefined ||
       (!isMutator && mayCreate(this.refused, call, screen)) ||
-      (this.hasRunMutator && regenerates && contains(call, isGenerated))
+      (this.hasGenerated && regenerates && contains(call, isGenerated))
     )
       doubts.push('a draft builds on one that has ended otherwise than shown')
     if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
       doubts.push('a mutator passes a field under its former name')
     if (release && isHitBy(release, draft, hasOtherBase)) doubts.push('a draft names a field that the release changes')
-    if (regenerates) draft.defaults.forgetThoseOfRun()
+    if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults)
     if (verdict instanceof Refusal)
       return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict

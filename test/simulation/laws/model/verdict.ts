@@ -38,6 +38,7 @@ export type Doubt =
   | 'a draft names a field that the release changes'
   | 'a mutator passes a field under its former name'
   | 'a draft builds on one that has ended otherwise than shown'
+  | 'the mutator has created another id'
   | 'a pending arrayRemove finds nothing'
 
 /** A default takes the place of a stripped value, and may collide before the loss is noticed. */
