@@ -232,7 +232,8 @@ function beginOf(
   const witness = former?.isLeaving === false && {
     ...former,
     id: peerId(randomId(random)),
-    generation: machine.applied,
+    // Entries that never committed must not make this wish look newer than a removal.
+    generation: Math.min(former.generation + 1, machine.applied),
     predecessors: [...new Set([...former.predecessors, restored.cluster, replaces ?? restored.cluster])].slice(
       -predecessorsMax,
     ),

@@ -80,7 +80,7 @@ export interface WitnessConfiguration {
   readonly id: PeerId
   /** Of its signalling server. Empty until the leader has found one. */
   readonly address: string
-  /** The index at which it was asked for. A later log of the room has a higher one. */
+  /** The index at which it was asked for, plus one per recovery. A later log has a higher one. */
   readonly generation: number
   /** The clusters that this one was recovered from. Its log replaces theirs. */
   readonly predecessors: readonly ClusterId[]

@@ -234,6 +234,49 @@ test('case 5: a sleeper that recovers after the removal gets a witness only if i
   expect(roomsOn(w.witness)).toBe(1)
 })
 
+test('case 5: a recovery does not undo a removal, even with a longer log', async () => {
+  const { laptop, run, ...w } = await witnessWorld('longer log')
+  const phone = await w.join('phone')
+  const lastIndexOf = (device: SimulatedPeer) => insideOf(device)!.replica!.status().lastIndex
+  w.cluster.world.network.isolate('laptop')
+  for (let n = 0; n < 30; n++) {
+    laptop.db.put('uncommitted', n).catch(String)
+    await w.cluster.advance(10)
+  }
+  const lastIndex = lastIndexOf(laptop)
+  laptop.crash()
+  w.cluster.heal()
+  await w.cluster.advance(20_000)
+  await run(phone.db.cluster.setWitness(false))
+  expect(lastIndexOf(phone)).toBeLessThan(lastIndex)
+  phone.crash()
+  await laptop.open()
+  await w.until(laptop, { health: 'no-quorum' })
+  await run(laptop.db.cluster.recover({ confirmDataLoss: true }))
+  await w.cluster.advance(5000)
+  expect(roomsOn(w.witness)).toBe(0)
+})
+
+test.each(['first', 'recovered'])('case 5: a %s cluster refills a copy with an earlier removal', async which => {
+  const { laptop, run, ...w } = await witnessWorld(which)
+  const all = [laptop, await w.join('phone')]
+  async function refillAfter(loss: () => void): Promise<void> {
+    await w.restart(loss)
+    for (const device of all) await w.until(device, { witness: 'lost' })
+    await run(laptop.db.cluster.recover({ confirmDataLoss: true }))
+    for (const device of all) await w.ready(device)
+  }
+  await run(laptop.db.cluster.setWitness(false))
+  const putBack = w.backUp('witness')
+  await run(laptop.db.cluster.setWitness(true))
+  await run(laptop.db.put('note', 'tea'))
+  if (which === 'recovered') await refillAfter(() => w.witness.process.disk.wipe())
+  await refillAfter(putBack)
+  for (const device of all) device.crash()
+  const tablet = await w.join('tablet')
+  expect(await run(tablet.db.get('note'))).toBe('tea')
+})
+
 test('case 5: a log that comes back after its removal is erased again', async () => {
   const w = await witnessWorld('comes back')
   const putBack = w.backUp('witness')

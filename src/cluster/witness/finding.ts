@@ -62,8 +62,10 @@ function findingIn(report: Report, cluster: ClusterId, own: Own | undefined): Fi
     const { tombstone } = state
     // A new wish may be of another cluster than the tombstone, so its index says nothing.
     const isOver = ({ log, lastIndex }: Tombstone): boolean =>
-      id === undefined || id === log || (lastIndex >= generation && hasWitnessVote(own!.status().configuration))
-    if (tombstone?.why === 'removed' && (isOver(tombstone) || isRecovered))
+      id === undefined ||
+      id === log ||
+      (lastIndex >= generation && (isRecovered || hasWitnessVote(own!.status().configuration)))
+    if (tombstone?.why === 'removed' && isOver(tombstone))
       return { type: 'removed', cause: 'the room has given the votes back to its devices, and none of them is there' }
     return { type: 'vacant', cause: tombstone ? tombstones[tombstone.why] : 'the witness has no data of this room' }
   }
