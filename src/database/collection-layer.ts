@@ -55,7 +55,7 @@ export interface DraftTarget {
   /** Later targets take this for what the page has seen last. */
   remember(document: Fields): void
   /** The fields for which the schema stores another value than the draft has. @throws VALIDATION */
-  madeOn(base: Fields): Promise<Fields | undefined>
+  madeOn(base: Fields, committed?: Fields): Promise<Fields | undefined>
   /** The document after the draft. */
   after(base: Fields | undefined, made: Fields | undefined): Fields | undefined
   isSame(a: Fields | undefined, b: Fields | undefined): boolean

@@ -29,6 +29,19 @@ test.each(seedsOf(1, 5000))('the laws hold for the cases of seed %i', async seed
   expect(tally.refusedShare).toBeLessThan(0.25)
 })
 
+/** Each of these has found a fault: a seed, and the position of the case in it. */
+const kept = [
+  [71100001, 32],
+  [71100015, 3],
+  [71100015, 88],
+  [71100017, 3],
+  [71100044, 17],
+]
+
+test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {
+  expect(await checkLaws(fc.sample(cases, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
+})
+
 test('the model finds faults of release 0.5', async () => {
   const missing = new Set<unknown>(['Effect', 'Selection', 'Cause'])
   for (const drawn of fc.sample(cases, { seed: 1, numRuns: casesPerSeed }))

@@ -26,8 +26,9 @@ import type { DeclaredNames } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { isOfType } from '../schema/field-types.ts'
-import { mapChange, takenChange, ValueSet, withoutOperators } from '../schema/operators.ts'
+import { mapChange, merged, takenChange, ValueSet, withoutOperators } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
@@ -103,6 +104,7 @@ function assertChange(
   }
   // Without its tag, a union may judge the change by another variant than the stored one.
   const undecided = new Set(variants.map(([place]) => place[0]))
+  if (undecided.size > 0) assertPatched({ name, schema }, change)
   if (undecided.has(undefined)) return
   // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
   const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(operandsOf(change))), [key]: Symbol() })
@@ -112,6 +114,20 @@ function assertChange(
     return !isOperator(change[field]) || isCertain(issue, change[field], inner) ? issueOf(issue) : []
   })
   if (issues.length > 0) throw invalidDocument(name, issues)
+}
+
+/** A tab that lacks a field cannot check its value. The call refuses one that no variant takes. */
+function assertPatched(definition: Pick<Definition, 'name' | 'schema'>, change: Fields): void {
+  const known = merged({}, change)
+  mapChange(change, (value, path) => {
+    if (path.length === 1 || value === undefined || isOperator(value)) return
+    const schemas = fieldsOf(definition).schemasAt(path, known)
+    const issues = schemas.map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
+    if (issues.length > 0 && !issues.includes(undefined))
+      throw invalidDocument(definition.name, [
+        { message: issues[0]!.message, path: [...path, ...issueOf(issues[0]!).path] },
+      ])
+  })
 }
 
 /** Whether an issue of an operand holds for any stored value. A bound, for example, does not. */

@@ -8,11 +8,11 @@ import { unpackOperators } from '../../database/drafted-operators.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
-import { fieldOf, isRecord, isSame, type Path, withoutFieldAt, withoutUndefined } from '../format/values.ts'
+import { fieldOf, isRecord, isSame, withoutFieldAt, withoutUndefined } from '../format/values.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { fieldsOf } from '../schema/field-tree.ts'
+import { placeOf } from '../schema/field-tree.ts'
 import { applied, withoutOperators } from '../schema/operators.ts'
 import { carriedOut, probed } from '../schema/validation.ts'
 import { replacedOf, updateOf } from '../write/edits.ts'
@@ -60,7 +60,7 @@ export function targetOf(
         // It is too large, so the draft that leads to it is refused.
       }
     },
-    async madeOn(base) {
+    async madeOn(base, committed) {
       if (isOld) return undefined
       const edit = write === 'put' ? replacedOf(definition, fields) : updateOf(definition, id, fields)
       const differing = async (stored: Fields): Promise<Fields | undefined> => {
@@ -71,7 +71,7 @@ export function targetOf(
         )
         return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
       }
-      return (await differing(base)) && differing(await withoutOtherVariants(definition, base))
+      return (await differing(base)) && differing(await asStored(definition, base, committed))
     },
     after(base, made) {
       if (write === 'insert') return base ?? fields
@@ -87,12 +87,15 @@ export function targetOf(
   }
 }
 
-/** `after` runs no schema, so a base may have the fields of a variant that a draft has left. */
-async function withoutOtherVariants(definition: Definition, base: Fields): Promise<Fields> {
-  const { made } = await carriedOut(probed(definition, base))
-  const fields = fieldsOf(definition)
-  const isDeclared = (path: Path): boolean => fields.allPlaces().some(place => isSame(place, fields.generalized(path)))
-  return missingIn(made, base).filter(isDeclared).reduce(withoutFieldAt, base)
+/**
+ * `after` runs no schema. So a base may have what that strips from earlier drafts: a mistyped name,
+ * or the fields of a variant that they have left. Those of a newer schema stay.
+ */
+async function asStored(definition: Definition, base: Fields, committed: Fields = {}): Promise<Fields> {
+  const strippedOf = async (one: Fields) => missingIn((await carriedOut(probed(definition, one))).made, one)
+  const newer = (await strippedOf(committed)).map(placeOf)
+  const stripped = (await strippedOf(base)).filter(path => !newer.some(place => isSame(place, placeOf(path))))
+  return stripped.reduce(withoutFieldAt, base)
 }
 
 /** As `EditedCollection.updated`. */

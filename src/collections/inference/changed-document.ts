@@ -152,6 +152,9 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
     if (kind === 'arrayUnion') corrected.set(one, distinct(stored, one, output as []))
   }
   if (normalized.size > 0) yield* assertStable(update, made, normalized)
+  // An element may have become a duplicate only by losing a field of its author.
+  if (unions.some(one => corrected.has(one) && !isSame(corrected.get(one), one.value)))
+    defaults?.defaults.author?.onWrite(definition.name, input, made, stored)
   for (const [one, value] of corrected) one.value = value
   // A field with a default cannot be absent, so it keeps its value, unless that no longer fits.
   const keeping = (some: readonly Named[]) =>

@@ -45,9 +45,18 @@ export function partnersOf(changed: readonly unknown[], stored: readonly unknown
  */
 export function originsOf(made: readonly unknown[], given: readonly unknown[]): Pairs | undefined {
   const pairs = firstMatches(made, given, agree, true)
-  if (!pairs.includes(-1)) return pairs
-  return made.length === given.length ? [...made.keys()] : undefined
+  const inOrder = made.length === given.length ? [...made.keys()] : undefined
+  if (pairs.includes(-1)) return inOrder
+  if (inOrder === undefined || pairs.every((j, i) => j === i)) return pairs
+  // An empty object agrees with any other, such as one whose value the schema has converted.
+  const namesShared = (some: Pairs): number => some.reduce((sum, j, i) => sum + sharedNames(made[i], given[j]), 0)
+  return namesShared(inOrder) > namesShared(pairs) ? inOrder : pairs
 }
+
+const sharedNames = (a: unknown, b: unknown): number =>
+  Object.entries(isRecord(a) || isArray(a) ? a : {})
+    .filter(([name, value]) => value !== undefined && fieldOf(b, name) !== undefined)
+    .reduce((sum, [name, value]) => sum + 1 + sharedNames(value, fieldOf(b, name)), 0)
 
 /** @param needsAll Gives up at the first element without a match. */
 function firstMatches(

@@ -12,6 +12,7 @@ import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { applied, mapChange } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
@@ -128,7 +129,8 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
   // The texts and numbers of the base were seen to stay as they are.
   const doubtOf = (operand: unknown) =>
     typeof operand === 'object' || base === undefined ? `is of version ${old.from}` : undefined
-  const run = async (change: Fields) => carriedOut(changedDocument(definition, current, change, { doubtOf, defaults: old.defaults }))
+  const run = async (change: Fields) =>
+    carriedOut(changedDocument(definition, current, change, { doubtOf, defaults: old.defaults }))
   // The operators may need the other fields of the change, such as a new tag.
   const result = await run(whole).catch(() => run(ofNames(whole)))
   return {
@@ -172,7 +174,9 @@ async function routeOf(merging: Merging, name: string): Promise<Route> {
   const replaced = [former, ...copies.map(place => valueAt(current, place))]
   let places: Place[] = []
   for (const value of replaced) places.push(...(await probes.effectOf(after, { [name]: value })).places)
-  if (!isGuarded(merging) || ![...copies, ...places].some(isStored))
+  // An object is written whole, also those of its parts that equal the base.
+  const hasParts = copies.length === 0 && isRecord(after.input[name])
+  if (!isGuarded(merging) || hasParts || ![...copies, ...places].some(isStored))
     places = await probes.dependents(after, name, replaced)
   if (isGuarded(merging) && ![...copies, ...places].some(isStored)) {
     // Other fields may hide its effect, as a price of 0 hides that of its unit.
@@ -288,7 +292,12 @@ async function assertUncontested(merging: Merging, before: Sample, routes: reado
   const { probes, current, after } = merging
   const copies = routes.flatMap(route => route.copies)
   const changed = [...differences(before.steady, after.steady), ...differences(after.steady, before.steady)]
-  let contested = [...changed, ...routes.flatMap(route => route.derived)].filter(place => !touches(copies, place))
+  const derived = routes.flatMap(route => route.derived)
+  // No probe can name the entries that another writer has added to a map.
+  const entries = differences(after.steady, current).filter(
+    place => fieldsOf(probes.definition).generalized(place).at(-1) !== place.at(-1) && touches(derived, [place[0]!]),
+  )
+  let contested = [...changed, ...derived, ...entries].filter(place => !touches(copies, place))
   for (const sample of [before, after]) {
     if (contested.length === 0) return
     const expected = await asStored(probes, sample)

@@ -207,14 +207,15 @@ export class Bases {
     const reading = runs.map(async run => {
       const [shown] = run.filter(call => wanted.has(call)).map(call => call.edit!.takeShown())
       const stored = this.hasData ? await run[0]!.edit!.read(entriesOf).catch(unknown) : undefined
-      let document = stored ?? run[0]!.defaults.base.document ?? (await shown?.().catch(unknown))
+      const first = stored ?? run[0]!.defaults.base.document ?? (await shown?.().catch(unknown))
+      let document = first
       for (const call of run) {
         if (hasUnreadBlob(call)) await call.added.catch(unknown)
         if (hasUnreadBlob(call)) continue
         let { made } = call.defaults.base
         document = previewed?.get(call) ?? document
         if (wanted.has(call) && document !== undefined) {
-          made = (await call.edit!.madeOn(document).catch(unknown)) ?? made
+          made = (await call.edit!.madeOn(document, first).catch(unknown)) ?? made
           found.set(call, { document, made })
         }
         document = call.edit!.after(document, made)

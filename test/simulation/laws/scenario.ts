@@ -216,8 +216,8 @@ class Scenario {
     const [{ judge }, { role, rival, isWatched }] = [this, this.drawn]
     if (!(await this.areDecided())) judge.fail('Effect', 'a draft stays pending')
     // A peer has to keep the defaults by which a later draft finds its element (D9).
-    const isRemoval = (part: unknown) => isOperator(part) && part.$ === 'arrayRemove' && contains(part, isGenerated)
-    const mustKeep = [...this.pending.values()].some(({ call }) => contains(call, isRemoval))
+    const namesElement = (part: unknown) => isOperator(part) && 'elements' in part && contains(part, isGenerated)
+    const mustKeep = [...this.pending.values()].some(({ call }) => contains(call, namesElement))
     const renamesDefault = release?.kind === 'rename' && release.field.presence === 'generated'
     const regenerates = isHosted(role) || renamesDefault || (!mustKeep && (rival.length > 0 || release !== undefined))
     const queue = new Queue({ release, isWatched, regenerates, hasRival: rival.length > 0 })

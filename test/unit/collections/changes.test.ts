@@ -340,3 +340,13 @@ describe.each(Object.entries({ direct, asDraft }))('with a schema that replaces 
     expect(await update(schema, row, { home: patch({ floor: '' }) })).toEqual({ id: 'a', home: {} })
   })
 })
+
+it('arrayUnion adds a converted element beside an empty one that is stored already', async () => {
+  const schema = z.object({ id: z.string(), list: z.array(z.object({ n: z.coerce.number().optional() })) })
+  const result = await direct(schema, { id: 'a', list: [{}] }, { list: arrayUnion({ n: '1' }, { n: undefined, x: 1 }) })
+  expect(result).toEqual({ id: 'a', list: [{}, { n: 1 }] })
+})
+
+it('the call of a draft refuses a patched value that no variant takes', () => {
+  expect(() => drafted(validators.zod.block, { body: patch({ text: 1 }) })).toThrow('body.text')
+})

@@ -85,7 +85,8 @@ export class Queue {
       doubts.push('a draft builds on one that has ended otherwise than shown')
     if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
       doubts.push('a mutator passes a field under its former name')
-    if (release && isHitBy(release, draft, hasOtherBase)) doubts.push('a draft names a field that the release changes')
+    if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
+    else if (release && isHitBy(release, draft, hasOtherBase)) doubts.push('a converted field may differ from its base')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults)
     if (verdict instanceof Refusal)

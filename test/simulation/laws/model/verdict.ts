@@ -39,6 +39,7 @@ export type Doubt =
   | 'a mutator passes a field under its former name'
   | 'a draft builds on one that has ended otherwise than shown'
   | 'the mutator has created another id'
+  | 'a converted field may differ from its base'
   | 'a pending arrayRemove finds nothing'
 
 /** A default takes the place of a stripped value, and may collide before the loss is noticed. */
