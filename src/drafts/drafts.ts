@@ -45,7 +45,9 @@ export class Drafts implements Live<readonly Draft[]> {
     // A host runs every draft, so a function here is only a preview.
     this.mutate = elsewhere === undefined ? known : byName(caller, known)
     const isDrafted = (document: string): boolean =>
-      driver.state.listed.all.some(({ isOfApp, target }) => isOfApp || target?.name === document)
+      driver.state.listed.all.some(
+        ({ state, isOfApp, target }) => state !== 'refused' && (isOfApp || target?.name === document),
+      )
     this.draft = draftCollections(
       collections?.declared.map(({ name }) => name) ?? [],
       (...given) => collections!.draftedArgument(...given, isDrafted),

@@ -134,6 +134,7 @@ export class DraftDriver implements SentDrafts {
       state: this.state,
       outbox: outbox.id,
       nameOf: document => documents.known.nameOf(document),
+      isTaken: document => !documents.hasCopy && documents.known.wasSeen(document),
       onPreview: call => this.creators.onPreview(call),
       authorCheckOf: call => this.authorCheckOf(call),
       awaitsBase: call => this.bases.isAwaited(call),

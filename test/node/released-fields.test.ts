@@ -45,7 +45,14 @@ function findings({ collectionLayer }: Build, schema: unknown) {
   const put = layer.draftedArgument('rows', 'put', [{ id: 'a', ...change }])
   const update = layer.draftedArgument('rows', 'update', ['a', { ...change, part: { a: 1 } }])
   // No release looks for the checksums after the pair of zeros.
-  return { fields: layer.fields().join().split(/(?:^|,)0,0,/)[0], put: put.names, update: update.names }
+  return {
+    fields: layer
+      .fields()
+      .join()
+      .split(/(?:^|,)0,0,/)[0],
+    put: put.names,
+    update: update.names,
+  }
 }
 
 describe.each(releasesWith('shop'))('release %s finds the same fields', release => {

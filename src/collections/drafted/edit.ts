@@ -20,7 +20,7 @@ import { digestOf } from '../schema/drawn-ids.ts'
 import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
-import { namesFor, namesOfDraft } from './names.ts'
+import { namesFor, namesOfDraft, withoutLeft } from './names.ts'
 
 /**
  * @param packed From an outbox, or from a guest.
@@ -97,7 +97,7 @@ interface NamedDraft {
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
 function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
   const { write, fields, names, editOf } = draft
-  const { isBlind, previewed, ...recorded } = names ?? {}
+  const { isBlind, previewed, left, ...recorded } = names ?? {}
   const digests = isArray(previewed) ? new Set(previewed) : undefined
   const doubtOf = (operand: unknown) => (digests?.has(digestOf(operand)) ? 'came from a pending draft' : undefined)
   /** The names follow from the draft alone, and not from a document that may have changed. */
@@ -112,7 +112,8 @@ function* withNames(definition: Definition, draft: NamedDraft, current: Fields):
   const author = namesFor(recorded, tagged)
   const isKnown = author([])?.has(definition.key) === true
   // The usual case: both schemas declare the same, so the draft is a direct call.
-  if (isKnown && isSame(recorded, ownNames)) return (yield* awaited(editOf(fields, { doubtOf }).decide(current)))!
+  if (isKnown && isSame(recorded, ownNames))
+    return withoutLeft(definition, left, current, (yield* awaited(editOf(fields, { doubtOf }).decide(current)))!)
   isExact &&= isKnown
   const own = namesFor(ownNames, tagged)
   // A blind author could not learn all its names, so this schema is asked in the same way.
@@ -138,7 +139,7 @@ function* withNames(definition: Definition, draft: NamedDraft, current: Fields):
     isKnown ? withFieldsOf(output, input, { wider: author, narrower: own, isParsed: true }) : output
   const made = (yield* awaited(editOf(given, { withAuthors, doubtOf }).decide(current)))!
   if (write === 'put') return withAuthors(made, fields)
-  if (isKnown) return made
+  if (isKnown) return withoutLeft(definition, left, current, made)
   // The author's names are not known, so a field that this schema ignores may have been meant.
   const declared = namesIn(declaredNames(definition, tagged))
   const ignored = missingIn(made, withoutOperators(fields), true).filter(path => {

@@ -7,7 +7,7 @@ import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import { operandsOf } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
-import { isRecord, valueAt, withoutUndefined } from '../format/values.ts'
+import { isRecord, valueAt, withoutFieldAt, withoutUndefined } from '../format/values.ts'
 import { type DeclaredNames, declaredNames, type NamesAt, namesIn } from '../inference/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
@@ -19,13 +19,17 @@ import type { Place } from '../schema/watched-fields.ts'
 const depthMax = 16
 
 type Tags = readonly (readonly [place: Place, values: readonly unknown[]])[]
+type Left = readonly [place: Place, tag: string, names: readonly string[]]
 /** The names of an object in the documents that have these tags. */
 export type Variant = readonly [place: Place, names: readonly string[], tags: Tags]
 
-/** Empty unless the document or a patched object is a union whose tag the change lacks. */
-function variantsOf(definition: Definition, change: Fields): Variant[] {
+/**
+ * Empty unless the document or a patched object is a union whose tag the change lacks.
+ * @param which `all`: also the objects outside of such a union.
+ */
+function variantsOf(definition: Definition, change: Fields, which?: 'all'): Variant[] {
   const tree = fieldsOf(definition)
-  if (tree.root.length === 1 && !Object.values(change).some(isPatch)) return []
+  if (which === undefined && tree.root.length === 1 && !Object.values(change).some(isPatch)) return []
   const found = new Map<string, Variant>()
   const visit = (shapes: readonly Shape[], passed: unknown, place: Place, outer: Tags | undefined): void => {
     const isPartial = place.length === 0 || isPatch(passed)
@@ -48,8 +52,42 @@ function variantsOf(definition: Definition, change: Fields): Variant[] {
         if (typeof one === 'object') visit(tree.inside(group, name), one, [...place, name], tags)
     }
   }
-  visit(tree.root, change, [], undefined)
+  visit(tree.root, change, [], which && [])
   return [...found.values()]
+}
+
+/** The fields of the variants that this change leaves if it sets another tag. */
+export function leftBy(
+  definition: Definition,
+  change: unknown,
+  shapes = fieldsOf(definition).root,
+  place: Place = [],
+): Left[] {
+  const tree = fieldsOf(definition)
+  const fitting = tree.fitting(shapes, change)
+  const [tag] = (shapes.length > 1 && tree.tagsOf(shapes).get(fitting[0]!)?.[0]) || []
+  const namesOf = (some: readonly Shape[]) => [...new Set(some.flatMap(({ fields }) => Object.keys(fields ?? {})))]
+  const names = tag === undefined ? [] : namesOf(shapes).filter(name => !namesOf(fitting).includes(name))
+  const inner = Object.entries(change as Fields).flatMap(([name, value]) =>
+    isPatch(value) ? leftBy(definition, value.operand, tree.inside(fitting, name), [...place, name]) : [],
+  )
+  return names.length === 0 ? inner : [[place, tag!, names], ...inner]
+}
+
+/** An older schema would keep those fields as unknown ones. A guest may send anything as `left`. */
+export function withoutLeft(definition: Definition, left: unknown, stored: Fields, document: Fields): Fields {
+  try {
+    return ((left ?? []) as Left[])
+      .filter(([place, tag]) => valueAt(stored, [...place, tag]) !== valueAt(document, [...place, tag]))
+      .flatMap(([place, , names]) =>
+        Object.keys(valueAt(document, place) ?? {})
+          .filter(name => names.includes(name) && fieldsOf(definition).strips(place, name, document, 'every'))
+          .map(name => [...place, name]),
+      )
+      .reduce(withoutFieldAt, document)
+  } catch {
+    return document
+  }
 }
 
 function joined(variants: readonly Variant[]): DeclaredNames {
@@ -94,6 +132,9 @@ export function namesOfDraft(
   if (write === 'put') return names
   // A union looks no further without its tag.
   if (!namesIn(names)([])?.has(key)) names = declaredNames(definition, { ...stored(), ...input }, documents)
+  // ArkType does not look into a list that is too short, as the operands of `arrayUnion` may be.
+  if (fieldsOf(definition).passesUndeclared && Object.values(given).some(isOperator))
+    names = { ...joined(variantsOf(definition, given, 'all').filter(([place]) => place.length > 0)), ...names }
   // An update leaves the other fields alone in any case.
   const declared = namesIn(names)([])
   const variants = hasVariants ? variantsOf(definition, given) : []

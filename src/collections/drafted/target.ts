@@ -71,7 +71,12 @@ export function targetOf(
         )
         return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
       }
-      return (await differing(base)) && differing(await asStored(definition, base, committed))
+      const made = (await differing(base)) && (await differing(await asStored(definition, base, committed)))
+      if (made === undefined || write === 'put' || (await carriedOut(probed(definition, base))).made) return made
+      // An earlier draft will be refused. What it has made invalid is not reset to a default.
+      return Object.fromEntries(
+        Object.keys(made).map(one => [one, fields[one] === undefined ? (base[one] ?? made[one]) : made[one]]),
+      )
     },
     after(base, made) {
       if (write === 'insert') return base ?? fields

@@ -202,8 +202,8 @@ function* withoutParsed(update: Update, { place, passed, value }: Named): Steps<
     for (const [i, output] of outputs.entries()) {
       if (output === undefined) continue
       const whole = withStripped(output, missed[i])
-      // A field that this schema strips may be a renamed one, which tells the elements apart.
-      const parsed = update.doubtOf(missed[i]) === undefined ? output : whole
+      // A stripped field may be a renamed or newer one, which tells the elements apart.
+      const parsed = update.doubtOf(missed[i]) === undefined && !present.has(whole) ? output : whole
       const isStored = present.has(parsed) || known.has(whole)
       if (isStored && (yield* hasFallback(parse, missed[i], output))) {
         if (isRecord(output)) doubts[i] ??= 'has a value that the schema replaces'

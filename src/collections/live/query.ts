@@ -43,6 +43,8 @@ export class LiveDocuments extends LiveSelection {
   /** Undefined without `include`. */
   private included: LiveIncluded | undefined
   private hasChanged = false
+  /** How many matches before the offset cannot be migrated. With one, each change is read. */
+  private skipped = 0
 
   constructor(
     space: CollectionSpace,
@@ -66,11 +68,13 @@ export class LiveDocuments extends LiveSelection {
   }
 
   protected holds(): Holds | undefined {
+    if (this.skipped > 0) return key => this.ranges.has(key)
     const documents = this.included?.documents
     return documents && ((_, text) => documents.has(text))
   }
 
   protected take(op: CoreOp, plan: QueryPlan): LiveEffect {
+    if (this.skipped > 0) return 'due'
     if (this.included === undefined) return this.applyToRows(op, plan)
     const effect = this.included.apply(op)
     if (effect === 'changed') this.hasChanged = true
@@ -101,7 +105,7 @@ export class LiveDocuments extends LiveSelection {
     const { result } = this
     if (!this.hasChanged) return false
     this.hasChanged = false
-    const documents = this.rows.between(this.plan?.offset ?? 0, this.plan?.limit ?? 0)
+    const documents = this.rows.between((this.plan?.offset ?? 0) - this.skipped, (this.plan?.limit ?? 0) - this.skipped)
     const value = this.view(this.included?.rowsOf(documents) ?? documents)
     // It may have been read again, or later commits have undone earlier ones.
     if (result.isReady && result.error === undefined && isShown(value, result.value)) return false
@@ -138,10 +142,16 @@ export class LiveDocuments extends LiveSelection {
     const rows: Row[] = []
     const most = 2 * (plan?.limit ?? 0)
     let hasMore = false
+    let skipped = 0
     if (plan !== undefined && most > 0) {
       await selectInOrder({ ...state, decode }, this.definition, plan, most + 1, match => {
+        const position = rows.length + skipped
+        if (match.failure !== undefined && position < plan.offset) {
+          skipped++
+          return true
+        }
         // K19: a document that cannot be migrated ends the rows in reserve.
-        hasMore = rows.length === most || (match.failure !== undefined && rows.length >= plan.limit)
+        hasMore = position === most || (match.failure !== undefined && position >= plan.limit)
         if (hasMore) return false
         const document = documentIn(match)
         const id = encodeId(document[key], key)
@@ -159,6 +169,7 @@ export class LiveDocuments extends LiveSelection {
     }
     if (this.isOver) return
     this.hasMore = hasMore
+    this.skipped = skipped
     this.included = included
     this.hasChanged = true
     this.rows.end()

@@ -16,6 +16,8 @@ export interface RecordingHost {
   readonly state: Readonly<State<Call>>
   /** As `DraftDocuments.nameOf`. */
   nameOf(document: DocumentRef): string
+  /** Whether a guest's preview takes this id for free, although the page has read its document. */
+  isTaken(document: DocumentRef): boolean
   /** As `Creators.onPreview`. */
   onPreview(call: Call): void
   /** As `SentDrafts.authorCheckOf`. */
@@ -47,7 +49,7 @@ export class PreviewRun {
     this.inserted.clear()
     defaults.onInsert = (collection, id, wasAbsent) => {
       if (wasAbsent) created.add(host.nameOf({ collection, id }))
-      if (isOfApp) this.inserted.add(checksumOf({ collection, id }))
+      if (isOfApp && !(wasAbsent && host.isTaken({ collection, id }))) this.inserted.add(checksumOf({ collection, id }))
     }
     defaults.author = host.authorCheckOf(call)
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)

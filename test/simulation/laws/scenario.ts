@@ -157,7 +157,7 @@ class Scenario {
 
   /** A pending query may meet defaults that no screen has shown, or a field with a new meaning. */
   private readonly isForeseeable = ({ way }: Leaf): boolean =>
-    way.at(-1)!.presence !== 'generated' &&
+    (way.at(-1)!.inVariant ?? way.at(-1)!.presence) !== 'generated' &&
     (this.drawn.sender !== 'next release' || way[0]!.name !== this.release.path.split('.')[0])
 
   /** An older tab keeps such a field (K6), because its own mutator may be what omits it. */
@@ -220,7 +220,13 @@ class Scenario {
     const mustKeep = [...this.pending.values()].some(({ call }) => contains(call, namesElement))
     const renamesDefault = release?.kind === 'rename' && release.field.presence === 'generated'
     const regenerates = isHosted(role) || renamesDefault || (!mustKeep && (rival.length > 0 || release !== undefined))
-    const queue = new Queue({ release, isWatched, regenerates, hasRival: rival.length > 0 })
+    const queue = new Queue({
+      release,
+      isWatched,
+      regenerates,
+      hasRival: rival.length > 0,
+      mayLackBase: role === 'guest' && !isWatched,
+    })
     for (const [id, draft] of this.pending) {
       const refused = this.page.db.drafts.current!.find(one => one.id === id)
       const outcome = refused ? { code: refused.code, message: `${refused.reason}` } : { result: undefined }

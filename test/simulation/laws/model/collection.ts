@@ -90,7 +90,8 @@ class Run {
     if ('id' in call) return void this.documents.delete(call.id)
     const id = call.method === 'insertNext' ? nextId(this.before) : (call.document.id as string)
     const document = parseObject(this.before.app.shape, call.document, this.changing(id))
-    if (call.method === 'insert' && this.documents.has(id)) refuse('the id is taken', ['EXISTS', 'UNIQUE'])
+    if (call.method === 'insert' && this.documents.has(id))
+      refuse('the id is taken', ['EXISTS', 'UNIQUE', ...(this.before.unmigrated?.id === id ? ['VALIDATION'] : [])])
     return void this.documents.set(id, { ...document, id })
   }
 

@@ -23,6 +23,8 @@ export interface Journey {
   readonly regenerates: boolean
   /** Whether another user has written since the drafts were made. */
   readonly hasRival: boolean
+  /** A guest has a base only for the documents that it has read. */
+  readonly mayLackBase: boolean
 }
 
 function idOf(call: Call, state: State): unknown {
@@ -86,7 +88,8 @@ export class Queue {
     if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
       doubts.push('a mutator passes a field under its former name')
     if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
-    else if (release && isHitBy(release, draft, hasOtherBase)) doubts.push('a converted field may differ from its base')
+    else if (release && isHitBy(release, draft, hasOtherBase || this.journey.mayLackBase))
+      doubts.push('a converted field may differ from its base')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults)
     if (verdict instanceof Refusal)

@@ -21,6 +21,8 @@ export interface ObjectShape {
 }
 
 export interface Field {
+  /** For a query, the field of one variant is optional. This is its presence in that variant. */
+  readonly inVariant?: Field['presence']
   readonly name: string
   readonly shape: Shape
   /** `constant` and `generated` are defaults. A generated text is random; a date is the time. */
@@ -36,7 +38,7 @@ export interface Parsing {
 
 /** The checks `min` and `refine` of a list. */
 export const listLength = { min: 2, max: 3 }
-export const tags = ['one', 'two']
+const tags = ['one', 'two']
 
 export const hasDefault = ({ presence }: Field): boolean => presence === 'constant' || presence === 'generated'
 
@@ -128,7 +130,9 @@ export function leavesOf(shape: Shape, way: readonly Field[] = []): readonly Lea
   if (shape.type === 'record')
     return leavesOf(shape.of, [...way, { name: recordKeys[0]!, shape: shape.of, presence: 'optional' }])
   if (shape.type !== 'object') return [{ path: way.map(({ name }) => name).join('.'), shape, way }]
-  const ofVariants = (shape.variants ?? []).flat().map((field): Field => ({ ...field, presence: 'optional' }))
+  const ofVariants = (shape.variants ?? [])
+    .flat()
+    .map((field): Field => ({ ...field, presence: 'optional', inVariant: field.presence }))
   const tag = shape.variants ? [variantsOf(shape)[0]![0]!] : []
   return [...tag, ...shape.fields, ...ofVariants].flatMap(field => leavesOf(field.shape, [...way, field]))
 }
