@@ -83,7 +83,7 @@ describe('the record of a draft', () => {
   test.each([
     [{}, []],
     [{ fields: true }, [true]],
-    [{ fields: false, creator: 2 ** 50 }, [false, 2 ** 50]],
+    [{ fields: false, creator: 2 ** 50, claim: { at: 1 } }, [false, 2 ** 50, { at: 1 }]],
     [{ fields: Uint8Array.of(1, 2) }, [Uint8Array.of(1, 2)]],
   ])('has %o after the two parts of release 0.5', (more, parts) => {
     const record = { hasMutator: true, writes: [], ...more }
