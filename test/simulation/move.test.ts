@@ -219,6 +219,9 @@ test('a sealed log is neither removed nor replaced, also after a restart of the 
   server.send({ type: 'remove', log: log.id })
   await w.cluster.advance(20_000)
   expect([server.lockout?.sealedBy, server.report?.state.log]).toEqual([self, log])
+  const states: string[] = []
+  for await (const { state } of w.witness.running!.service.rooms()) states.push(state)
+  expect(states.sort()).toEqual(['sealed', 'stored'])
 })
 
 test('spaces move along', async () => {

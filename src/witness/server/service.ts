@@ -34,7 +34,7 @@ export interface WitnessStats {
 export interface WitnessRoom {
   /** A hash, which tells nothing of the link. */
   readonly name: string
-  readonly state: 'stored' | 'uploading' | Tombstone['why']
+  readonly state: 'stored' | 'sealed' | 'uploading' | Tombstone['why']
   readonly bytes: number
   readonly usedMs: number
   readonly connections: number
@@ -133,7 +133,8 @@ export class WitnessService {
   /** In the order of their names. */
   async *rooms(after = ''): AsyncGenerator<WitnessRoom> {
     for await (const [name, head] of headsIn(this.options.db, after)) {
-      const state = head.log === undefined ? (head.tombstone?.why ?? 'uploading') : 'stored'
+      const kept = head.sealedBy !== undefined ? 'sealed' : head.log === undefined ? 'uploading' : 'stored'
+      const state = head.log === undefined ? (head.tombstone?.why ?? kept) : kept
       const connections = this.awake.get(name)?.devices.size ?? 0
       yield { name, state, bytes: chargeOf(head) - headBytes, usedMs: head.upload?.atMs ?? head.usedMs, connections }
     }
