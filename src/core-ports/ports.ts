@@ -200,6 +200,8 @@ interface Watched {
 export interface CoreWatch extends Watched {
   /** It is for live results, which wait for the limits of a host. */
   readonly isLive?: boolean
+  /** It goes on with a `resync` if another peer replaces this one. Otherwise it fails then. */
+  readonly isLasting?: boolean
   readonly timeoutMs: number
   /** For the database itself: watches all of these instead. */
   readonly spaces?: readonly WatchedSpace[] | undefined

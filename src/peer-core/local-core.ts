@@ -394,11 +394,10 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   override watch(request: CoreWatch): Promise<Cursor> {
-    const { spaces } = request
-    if (spaces === undefined) return super.watch(request)
+    if (request.spaces === undefined) return super.watch(request)
     const clientsOf = (name: Uint8Array | undefined): DataClients =>
       name === undefined ? this.clients : this.peer.spaces.clientsOf(name)
-    return this.watches.startIn(spaces, clientsOf, request, this.options.platform.clock)
+    return this.watches.startIn(request, clientsOf, this.options.platform.clock)
   }
 
   join(options: CoreJoin): Promise<void> {

@@ -74,6 +74,7 @@ export abstract class LocalSpace implements SpaceCore {
   protected readonly gate: WriteGate
   protected readonly snapshots: HeldSnapshots
   protected readonly watches = new Watches({
+    life: () => this.life,
     clients: () => this.clients,
     inTurn: answer => this.inTurn(answer),
     isStaging: () => this.staging.former(this.spaceName, 'read') !== undefined,

@@ -2,19 +2,22 @@
 
 import { HarmonyError } from '../base/errors.ts'
 import type { Watching } from '../cluster/clients/clients.ts'
+import type { Life } from '../cluster/life/driver.ts'
 import { type MergedSource, MergedWatch } from '../cluster/spaces/merged-watch.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { watchEnded } from '../core-ports/cursor.ts'
 import { formerAt } from '../core-ports/merge-watermark.ts'
 import { invalid, shown } from '../core-ports/options.ts'
-import type { CoreWatch, Cursor, WatchedSpace } from '../core-ports/ports.ts'
+import type { CoreWatch, Cursor } from '../core-ports/ports.ts'
 import { packBatches } from '../core-ports/watch-batches.ts'
 import type { Clock } from '../platform.ts'
 import { parseVersion, versionOf } from '../raft-group/versioned.ts'
+import { lastingWatch } from './lasting-watch.ts'
 import type { FormerState } from './merge/former-state.ts'
 import { FormerWatch } from './merge/former-watch.ts'
 
 export interface WatchesHost {
+  life(): Life
   /** Of the present peer. */
   clients(): DataClients
   /** Lets other work run between answers that need no wait. */
@@ -42,7 +45,25 @@ export class Watches {
   }
 
   /** Errors: VALIDATION (`since` is not a version), TIMEOUT, NO_QUORUM, CLOSED, TOO_LARGE. */
-  async start({ ranges, since, timeoutMs }: CoreWatch, former?: FormerState): Promise<Cursor> {
+  start(request: CoreWatch, former?: FormerState): Promise<Cursor> {
+    return this.asRequested(request, one => this.startOne(one, former))
+  }
+
+  /** Watches several spaces. Errors: as `start`. */
+  startIn(
+    request: CoreWatch,
+    clientsOf: (space: Uint8Array | undefined) => DataClients,
+    clock: Pick<Clock, 'after'>,
+  ): Promise<Cursor> {
+    return this.asRequested(request, one => this.startMerged(one, clientsOf, clock))
+  }
+
+  private asRequested(request: CoreWatch, start: (request: CoreWatch) => Promise<Cursor>): Promise<Cursor> {
+    const { life, isStaging } = this.host
+    return request.isLasting ? lastingWatch({ life: life(), isStaging, start }, request) : start(request)
+  }
+
+  private async startOne({ ranges, since, timeoutMs }: CoreWatch, former?: FormerState): Promise<Cursor> {
     if (former !== undefined && since === versionOf(formerAt)) {
       const watching = new FormerWatch(former, done => this.host.clients().watch(ranges, undefined, timeoutMs, done))
       return this.cursorOver(watching, since)
@@ -51,11 +72,9 @@ export class Watches {
     return this.cursorOver(watching, version)
   }
 
-  /** Watches several spaces. Errors: as `start`. */
-  async startIn(
-    spaces: readonly WatchedSpace[],
+  private async startMerged(
+    { spaces = [], whole = false, timeoutMs }: CoreWatch,
     clientsOf: (space: Uint8Array | undefined) => DataClients,
-    { whole = false, timeoutMs }: CoreWatch,
     clock: Pick<Clock, 'after'>,
   ): Promise<Cursor> {
     const starting = spaces.map(async (watched): Promise<MergedSource & { readonly version: string }> => {

@@ -68,7 +68,7 @@ export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> 
       const { request, ...started } = start()
       this.signal = started.signal
       take = started.take
-      begun = core.watch(request)
+      begun = core.watch({ ...request, isLasting: true })
     } catch (error) {
       begun = Promise.reject(error)
     }
