@@ -123,6 +123,7 @@ export class CheckpointedGroup implements CheckpointMember {
       before: at => log.before(at),
       tailBytes: storage.checkpoints.bytesBetween,
       loneTailBytes: storage.checkpoints.loneTailBytes,
+      isShrinking: storage.checkpoints.isShrinking,
       held: this.host.exchange()?.source.holds?.index,
       watched: storage.watched(),
       kept: this.host.keptAfter(),

@@ -7,7 +7,7 @@
 import { HarmonyError } from '../base/errors.ts'
 import { type GroupId, groupId, type Index, type Lsn, lsn } from '../base/ids.ts'
 import type { Clock, Completion, Done, Platform } from '../platform.ts'
-import { membersOf } from '../raft/configuration.ts'
+import { isWitnessed, membersOf } from '../raft/configuration.ts'
 import type { RaftStatus } from '../raft/types.ts'
 import type { Change, Compacted } from '../storage/engine.ts'
 import type { CompactOptions } from '../storage/page-file/compact.ts'
@@ -160,6 +160,8 @@ export class Checkpoints {
   private unsaved = { bytes: 0, sinceMs: 0, worthMs: 0 }
   /** Size of the page file after the last attempt to compact it; undefined during one. */
   private compactedTo: number | undefined = 0
+  /** The calls of `shrink` that are running. */
+  private shrinking = 0
   private readonly use: PageUse
 
   constructor(host: CheckpointsHost) {
@@ -315,6 +317,20 @@ export class Checkpoints {
     return wasted > Math.max(wastedBytesMin, wastefulShare * fileBytes)
   }
 
+  /** A caller wants the space of the log back. See `LogView.isShrinking`. */
+  get isShrinking(): boolean {
+    return this.shrinking > 0
+  }
+
+  /** Returns the tail of the log to the file system, too. Errors: as `compact`. */
+  shrink(done: Completion<Compacted>): void {
+    this.shrinking++
+    this.compact(compacted => {
+      this.shrinking--
+      done(compacted)
+    })
+  }
+
   /**
    * Returns free space of the page file to the file system. Errors: CLOSED, those of the page file.
    */
@@ -454,6 +470,8 @@ export interface LogView {
   readonly tailBytes: number
   /** Bytes of log kept without other members, for watches that are not open yet. Default: 0. */
   readonly loneTailBytes?: number
+  /** No tail is kept for followers that are away. They get a snapshot when they return. */
+  readonly isShrinking?: boolean
   /** A snapshot of this entry is being sent, so its receiver will need the entries after it. */
   readonly held: Index | undefined
   /** Watchers on this peer will read the entries after these. */
@@ -473,7 +491,9 @@ export function chooseBase(view: LogView): Index {
   const alone = membersOf(configuration).length <= 1
   const behind = (bytes: number): Index => before(lsn(Math.max(0, endLsn - bytes)))
   const tail = behind(tailBytes)
-  let base: number = alone ? applied : Math.min(applied, tail)
+  // A witness that is not the only voter yet may lack commits, and only the leader knows which.
+  const mayShrink = view.isShrinking && (configuration.witness === undefined || isWitnessed(configuration))
+  let base: number = alone || mayShrink ? applied : Math.min(applied, tail)
   if (loneTailBytes > 0) base = Math.min(base, behind(loneTailBytes))
   for (const place of watched) if (place >= tail) base = Math.min(base, place)
   if (kept !== undefined) base = Math.min(base, Math.max(kept, tail))

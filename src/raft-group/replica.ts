@@ -642,11 +642,9 @@ export class Replica {
     if (!this.pumping) this.schedule()
   }
 
-  /**
-   * Returns free space of the page file to the file system. Errors: CLOSED, those of the page file.
-   */
+  /** See `Checkpoints.shrink`. */
   compact(done: Completion<Compacted>): void {
-    this.host.checkpoints.compact(done)
+    this.host.checkpoints.shrink(done)
   }
 
   /** Stops in order: the last checkpoint (`Checkpoints.close`) may include this group's state. */

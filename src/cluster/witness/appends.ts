@@ -22,7 +22,7 @@ import { type Base, pack } from '../traffic/packed.ts'
  */
 export const packedMark = 0xff
 /** A shorter value goes whole rather than wait a round trip for its base. */
-const awaitedBytesMin = 4096
+export const awaitedBytesMin = 4096
 
 export type Append = Extract<Message, { type: 'append' }>
 

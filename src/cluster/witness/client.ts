@@ -23,10 +23,21 @@ import type { WitnessView } from '../life/view.ts'
 import type { PeerJoin } from '../peer-types.ts'
 import type { ReturnReason } from '../wire.ts'
 import { type ConnectionHost, WitnessConnection } from './connection.ts'
+import { Deletions } from './deletions.ts'
 import { chooseServer, type Finding, findingOf, manifestIn, pending, succeeds } from './finding.ts'
 import { WitnessKeys } from './keys.ts'
-import { admission, costOf, entryCostBytes, freeBytes, isReplayLong, isSnapshotDue, type Usage } from './quota.ts'
+import {
+  admission,
+  costOf,
+  entryCostBytes,
+  freeBytes,
+  isReplayLong,
+  isSnapshotDue,
+  maySnapshotWait,
+  type Usage,
+} from './quota.ts'
 import { WitnessSession } from './session.ts'
+import { Shrinking } from './shrinking.ts'
 import { type Standing, standingOf } from './standing.ts'
 import { type StartTransfer, type Transfer, type TransferKind, WitnessError } from './transfer.ts'
 
@@ -74,12 +85,15 @@ export class WitnessClient {
   private declined: HarmonyError | undefined
   /** The log up to this entry takes long to replay, so a snapshot is due. */
   private replayEnd = 0
+  private readonly deletions = new Deletions()
+  private readonly shrinking: Shrinking
   private serial = 0
   private isCut = false
   private reported: string | undefined
 
   constructor(host: WitnessClientHost) {
     this.host = host
+    this.shrinking = new Shrinking({ read: (...read) => host.engine.read(...read) })
   }
 
   /** Returns the rendezvous for the mesh. */
@@ -218,9 +232,9 @@ export class WitnessClient {
     return { done: Math.min(transfer.bytes, snapshotBytes), total: snapshotBytes + entryBytes }
   }
 
-  /** No transfer runs, or waits for its next attempt. */
+  /** No transfer runs, or waits. */
   get isIdle(): boolean {
-    return this.transfer === undefined && this.retryMs === undefined
+    return this.transfer === undefined && this.retryMs === undefined && this.deletions.isIdle
   }
 
   /** Adds to the error of a join that has found no room what the witness says. */
@@ -270,8 +284,15 @@ export class WitnessClient {
     if (!votes || usage === undefined) return undefined
     const cost = costOf(command)
     const unconfirmedBytes = replica.uncommittedBytes + (lastIndex - commit) * entryCostBytes
-    const verdict = admission(usage, cost, unconfirmedBytes, replica.applied === lastIndex)
+    let verdict = admission(usage, cost, unconfirmedBytes, replica.applied === lastIndex)
     if (verdict === 'take') return void (cost.kind === 'put' && this.setShortage(undefined))
+    const shrinks = verdict === 'wait' || cost.kind === 'delete' ? 'grows' : this.shrinking.of(command, lastIndex)
+    if (shrinks === 'reading') return 'pending'
+    if (shrinks !== 'grows') {
+      const bytes = cost.bytes - (this.packs ? shrinks.copiedBytes : 0)
+      verdict = admission(usage, { bytes, kind: 'mixed' }, unconfirmedBytes, true)
+    }
+    if (verdict === 'take') return undefined
     if (verdict === 'wait') return 'pending'
     const isRefused = verdict === 'refuse' || this.declined?.code === 'QUOTA'
     this.setShortage(isRefused ? cost.bytes : 'snapshot')
@@ -377,6 +398,7 @@ export class WitnessClient {
         return
       session.end()
       this.session = undefined
+      this.deletions.reset()
       host.onLink(undefined)
     }
     if (connection === undefined || report === undefined || replica === undefined) return
@@ -394,7 +416,7 @@ export class WitnessClient {
   }
 
   private dueTransfer(finding: Finding['type'], status: RaftStatus): TransferKind | 'none' | undefined {
-    const { session, usage } = this
+    const { session, usage, host } = this
     const { configuration, role, applied, firstIndex, changePending } = status
     const { witness } = configuration
     if (session?.needsSnapshot) return 'download'
@@ -405,10 +427,12 @@ export class WitnessClient {
     if (usage === undefined || session?.id !== witness.id) return undefined
     const { log } = usage
     const isDue = isSnapshotDue(usage, role !== 'leader' || applied >= log.last.index)
+    const { dataBytes } = session.host.replica
+    const waits = this.deletions.delays(isDue, dataBytes, host.platform.clock.now()) && maySnapshotWait(usage)
     // Without a reserve no leader can commit, so any device frees space.
     const isWanted =
       role === 'leader'
-        ? isDue ||
+        ? (isDue && !waits) ||
           (log.base.index < this.replayEnd && this.replayEnd <= applied) ||
           this.shortage === 'snapshot' ||
           (!isWitnessed(configuration) && firstIndex - 1 > log.last.index)
@@ -445,6 +469,7 @@ export class WitnessClient {
       if (error === undefined) {
         this.resumed = session
         this.backoff.reset()
+        this.deletions.reset()
         if (this.shortage === 'snapshot') this.shortage = undefined
       } else if (error instanceof WitnessError) {
         if (error.code === 'CORRUPT' && session !== undefined) session.stage = error

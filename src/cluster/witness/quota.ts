@@ -52,20 +52,25 @@ export function isReplayLong({ log, dataBytes, growth }: Usage, at: number, copi
   return copiedBytes > 0 && (at - log.base.index) % 2 ** Math.ceil(Math.log2(limit / copiedBytes)) === 0
 }
 
+/** Other rooms may need the space. */
+const isScarce = (usage: Usage): boolean => usedBy(usage) > usage.allowedBytes - usage.allowedBytes / 4
+
+/** Whether a snapshot that is due may wait, because neither space nor terms are short. */
+export const maySnapshotWait = (usage: Usage): boolean =>
+  usage.log.terms < termsDue && usage.reserveBytes > 0 && !isScarce(usage)
+
 /** @param isApplied All that the witness has. Otherwise new data would pass for garbage. */
 export function isSnapshotDue(usage: Usage, isApplied: boolean): boolean {
-  const { log, allowedBytes, reserveBytes } = usage
+  const { log, reserveBytes } = usage
   const used = usedBy(usage)
   const gain = gainOf(usage) - (isApplied ? 0 : unappliedBytesMax)
   if (log.terms >= termsDue || gain > Math.max(logBytesMin, used / 2)) return true
-  // Other rooms may need the space.
-  const isScarce = used > allowedBytes - allowedBytes / 4
-  return (isScarce && gain > reserveOf(used) / 4) || (reserveBytes === 0 && log.entryBytes > 0)
+  return (isScarce(usage) && gain > reserveOf(used) / 4) || (reserveBytes === 0 && log.entryBytes > 0)
 }
 
 export interface Cost {
   readonly bytes: number
-  /** `mixed`: it deletes, and writes a little. */
+  /** `mixed`: it deletes and writes a little, or it makes the data smaller. */
   readonly kind: 'delete' | 'mixed' | 'put'
 }
 
