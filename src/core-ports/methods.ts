@@ -180,6 +180,7 @@ export const peerMethods: MethodTable<PeerMethod> = {
   transferLeadership: { ifHolderEnds: 'fail' },
   setWitness: { ifHolderEnds: 'repeat' },
   witnessFreeBytes: { ifHolderEnds: 'repeat' },
+  stopUpload: { ifHolderEnds: 'drop', isOneWay: true },
   order: { ifHolderEnds: 'repeat' },
   requireLevel: { ifHolderEnds: 'repeat', limitAt: 1 },
   recover: { ifHolderEnds: 'fail' },

@@ -570,6 +570,16 @@ export interface Witnessing {
   witnessFreeBytes?(): Promise<number | undefined>
 }
 
+/** Large writes, whose parts go ahead of them. */
+export interface Uploading {
+  /**
+   * Fails the uploads that write this key with TIMEOUT, unless their final write is submitted. Only
+   * the answer to a write tells whether it may have been committed.
+   * @param discardsParts The write will not be repeated.
+   */
+  stopUpload?(key: Uint8Array, discardsParts: boolean): void
+}
+
 /** The format level of a room. */
 export interface Levels {
   /**
@@ -692,6 +702,7 @@ export interface Core
     Joining,
     Membership,
     Witnessing,
+    Uploading,
     Levels,
     Maintenance,
     Merging,

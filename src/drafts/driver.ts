@@ -294,7 +294,7 @@ export class DraftDriver implements SentDrafts {
   /** @throws CONFLICT, and the errors of the outbox. */
   private async withdraw(call: Call): Promise<void> {
     await call.kept
-    await this.sender.between(async () => {
+    await this.sender.withdrawing(serialOf(call), async () => {
       const { outbox } = this.options
       const drafts = await outbox.drafts()
       const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
@@ -328,6 +328,8 @@ export class DraftDriver implements SentDrafts {
     if (settling !== undefined) await settling.then(elsewhere!.confirmOwner)
     if (last !== undefined && offline === true && state.reach === 'alone' && state.undecided.size > 0)
       await this.finish(last)
+    const stopping = this.sender.stopUpload(closingMs)
+    if (stopping !== undefined) await stopping
     this.sender.stop()
     this.dispatch({ type: 'closed' })
     for (const cancel of this.timers) cancel()

@@ -527,6 +527,10 @@ export class LocalCore extends LocalSpace implements Core {
     return this.peer.witness.freeBytes
   }
 
+  stopUpload(key: Uint8Array, discardsParts: boolean): void {
+    this.clients.uploads.stop(key, discardsParts)
+  }
+
   requireLevel(level: number, timeoutMs: number): Promise<void> {
     return this.settle(done => this.peer.requireLevel(level, timeoutMs, done))
   }

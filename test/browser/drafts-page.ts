@@ -114,6 +114,20 @@ export async function pingHolder(): Promise<boolean[]> {
   return [...answers, await other.isHolderAlive!(100)]
 }
 
+/** The serial that the user with the lock hears when another one withdraws a draft. */
+export async function interruptHolder(serial: number): Promise<number> {
+  const [holder, other] = [await openSharedOutbox('interrupted'), await openSharedOutbox('interrupted')]
+  let onInterrupt = (_: number): void => {}
+  const heard = new Promise<number>(resolve => {
+    onInterrupt = resolve
+  })
+  await holder.exclusively(async () => {
+    other.interruptHolder!(serial)
+    await heard
+  }, onInterrupt)
+  return heard
+}
+
 export const withdrawFirst = (): Promise<void> => db.drafts.current![0]!.withdraw()
 
 /** The outbox hears no other tab, as in the back/forward cache. Call it before `start`. */

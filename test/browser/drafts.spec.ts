@@ -86,6 +86,10 @@ test('the holder of the outbox lock answers pings', async ({ context }) => {
   expect(await call(await tab(context), 'pingHolder')).toEqual([true, false])
 })
 
+test('D32 the holder of the outbox lock hears of a withdrawal', async ({ context }) => {
+  expect(await call(await tab(context), 'interruptHolder', 7)).toBe(7)
+})
+
 test('D25 the lock of an opening ends with its release, its outbox, or its tab', async ({ context }) => {
   const [a, b] = [await tab(context), await tab(context)] as [Page, Page]
   for (const end of ['none', 'release', 'close'] as const) await call(a, 'addUnconfirmed', end)

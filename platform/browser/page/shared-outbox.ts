@@ -259,7 +259,7 @@ class SharedOutbox implements Outbox {
     return [`harmonydb:batches:${database}`, draftsLockName(database)]
   }
 
-  async exclusively(work: () => Promise<void>): Promise<void> {
+  async exclusively(work: () => Promise<void>, onInterrupt?: (serial: number) => void): Promise<void> {
     // Work that has lost its lock ends first, because `assertTurn` cannot tell who asks.
     if (this.turn?.lost.aborted) await this.turn.done.catch(() => {})
     while (this.awake.signal.aborted) await this.resumed()
@@ -271,9 +271,12 @@ class SharedOutbox implements Outbox {
     const hold = (): Promise<void> => {
       lost.throwIfAborted()
       const pings = this.pingChannel()
+      const answer = (data: unknown): void => {
+        if (data === 'ping') pings.postMessage('pong')
+        else if (typeof data === 'number') onInterrupt?.(data)
+      }
       // From a timer, because Chromium delivers messages to a frozen page, too.
-      pings.onmessage = ({ data }) =>
-        data === 'ping' && setTimeout(() => this.turn?.done === done && pings.postMessage('pong'))
+      pings.onmessage = ({ data }) => setTimeout(() => this.turn?.done === done && answer(data))
       const done: Promise<void> = work().finally(() => {
         pings.close()
         this.turn = undefined
@@ -311,6 +314,13 @@ class SharedOutbox implements Outbox {
       pings.postMessage('ping')
       setTimeout(resolve, timeoutMs, false)
     }).finally(() => pings.close())
+  }
+
+  /** A tab up to 0.5 ignores it, and keeps the lock until its upload has ended. */
+  interruptHolder(serial: number): void {
+    const pings = this.pingChannel()
+    pings.postMessage(serial)
+    pings.close()
   }
 
   /** Tabs of 0.3 take each message on the other channel for a change. */

@@ -9,6 +9,7 @@
  * PACK2  Parts only save traffic. The write is whole in the log, and needs none of them.
  * PACK3  One upload runs at a time, and later writes of its session wait behind it.
  */
+import { equalBytes } from '../../base/bytes.ts'
 import { type Part, stagedBytesMin } from '../../base/compression/parts.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Clock, Done } from '../../platform.ts'
@@ -125,6 +126,13 @@ export class Uploads {
     this.advance()
   }
 
+  /** See `Uploading.stopUpload`. */
+  stop(key: Uint8Array, discardsParts: boolean): void {
+    const chosen = [...this.held].filter(({ request }) => request.ops.some(op => equalBytes(op.key, key)))
+    for (const { stage } of chosen) if (discardsParts && typeof stage === 'object') this.discard(stage.plan.keys)
+    this.failAll(timeoutError, held => chosen.includes(held))
+  }
+
   /** Before a new history, `Writes` gets them all, and decides which ones go on there. */
   releaseAll(): void {
     for (const held of this.held) if (held.stage !== 'committing') this.release(held)
@@ -182,6 +190,8 @@ export class Uploads {
     for (const each of this.held)
       if (each.timeoutMs > strictTimeoutMsMax) each.deadlineMs = sentMs + each.timeoutMs + hiddenMs(total)
     host.onProgress()
+    // A listener may have stopped it.
+    if (!this.held.has(held)) return
     if (sending.done === total) return this.commit(held, sending.plan)
     while (sending.inflight < sending.window && sending.next < missing.length) {
       const part = missing[sending.next++]!

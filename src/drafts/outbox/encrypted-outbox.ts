@@ -89,8 +89,12 @@ export class EncryptedOutbox implements Outbox {
     return (await this.outbox.hasOlderUser?.()) === true
   }
 
-  exclusively(work: () => Promise<void>): Promise<void> {
-    return this.outbox.exclusively(work)
+  exclusively(work: () => Promise<void>, onInterrupt?: (serial: number) => void): Promise<void> {
+    return this.outbox.exclusively(work, onInterrupt)
+  }
+
+  interruptHolder(serial: number): void {
+    this.outbox.interruptHolder?.(serial)
   }
 
   async isHolderAlive(timeoutMs: number): Promise<boolean> {

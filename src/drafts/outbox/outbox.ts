@@ -116,7 +116,10 @@ export interface Outbox {
   noteAttempt(serial: number, first?: number): Promise<void>
   /** Whether a tab of 0.3 is open, which would withdraw any draft but one. Default: none is. */
   hasOlderUser?(): Promise<boolean>
-  exclusively(work: () => Promise<void>): Promise<void>
+  /** @param onInterrupt Another user has called `interruptHolder` while `work` runs. */
+  exclusively(work: () => Promise<void>, onInterrupt?: (serial: number) => void): Promise<void>
+  /** Asks the user that has the lock to give it up, for the withdrawal of this draft (D32). */
+  interruptHolder?(serial: number): void
   /** Whether the user that has the lock answers in this time. Default: it does not. */
   isHolderAlive?(timeoutMs: number): Promise<boolean>
   /** @throws TIMEOUT if the `work` that runs has lost its lock (OUT4). Default: it never does. */

@@ -48,6 +48,8 @@ export interface Batch {
   readonly attempted: number
   /** Await it before a draft leaves, because this process may end before the answer. */
   note(): Promise<void>
+  /** True after `DraftChannel.interrupt`: a draft that has not left must stay here. */
+  isInterrupted?(): boolean
 }
 
 /** How much may be unanswered. A single draft may exceed `bytes`. */
@@ -74,6 +76,12 @@ export interface DraftChannel {
    * promises, and starts again from this draft.
    */
   send(batch: Batch): readonly Promise<Outcome | undefined>[]
+  /**
+   * Stops the upload that keeps a draft from being withdrawn. The drafts whose final write has not
+   * left come back without `maybeCommitted`. Any other one gets its answer as usual.
+   * @param serial Of the draft to withdraw. Undefined: the database closes.
+   */
+  interrupt?(serial: number | undefined): void
   /** Called when `Batch.acknowledged` has risen. */
   acknowledge?(serial: number): void
   /**

@@ -44,7 +44,8 @@ export const hostedWatermark = ({ serial, gaps }: Watermark): Uint8Array =>
 
 export class ExecutedWatermark {
   private readonly core: Pick<Backend, 'getMany'>
-  private readonly key: Uint8Array
+  /** Each transaction of drafts writes it. */
+  readonly key: Uint8Array
   private readonly batchKeys: readonly [Uint8Array, Uint8Array]
   private readonly gapsKey: Uint8Array
   private readonly insertedKey: Uint8Array

@@ -13,7 +13,7 @@
 import type { Database, Transaction } from '../../api/types.ts'
 import { inScope } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { Backend } from '../../core-ports/ports.ts'
+import type { Backend, Uploading } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
 import { isOwnConflict } from '../../database/transaction/inner-writes.ts'
@@ -44,7 +44,7 @@ const rerun = Symbol('rerun')
 
 interface PeerOptions {
   readonly db: Pick<Database, 'transaction'>
-  readonly core: Pick<Backend, 'clock' | 'statusSnapshot'>
+  readonly core: Pick<Backend, 'clock' | 'statusSnapshot'> & Uploading
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
   readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf'>
@@ -73,6 +73,8 @@ export class PeerChannel implements DraftChannel {
   private readonly watermark: ExecutedWatermark
   /** The last attempt has failed, perhaps because this peer is far behind its leader. */
   private readonly isProbing: () => boolean
+  /** The batch that was sent last. */
+  private deliveries: readonly Delivery[] = []
 
   constructor(options: PeerOptions, watermark: ExecutedWatermark, isProbing: () => boolean) {
     this.isProbing = isProbing
@@ -82,6 +84,7 @@ export class PeerChannel implements DraftChannel {
 
   send(batch: Batch): Promise<Outcome | undefined>[] {
     const { deliveries } = batch
+    this.deliveries = deliveries
     const deciding = this.decide(batch).then(outcomes => {
       // Among many refusals, full batches would be taken up again and again.
       const drafts = outcomes.length < deliveries.length ? outcomes.length : this.window.drafts
@@ -89,6 +92,12 @@ export class PeerChannel implements DraftChannel {
       return outcomes
     })
     return deliveries.map((_, i) => deciding.then(outcomes => outcomes[i]))
+  }
+
+  /** The upload of an earlier draft stops, too. It finds its parts when it is sent again. */
+  interrupt(serial: number | undefined): void {
+    const isWithdrawn = this.deliveries.every(({ draft, isRepeated }) => draft.serial === serial && !isRepeated)
+    this.options.core.stopUpload?.(this.watermark.key, isWithdrawn)
   }
 
   /** Returns the outcomes of the first drafts: at least one. */

@@ -7,6 +7,8 @@
  *
  * D19  `Outbox.attempted` covers every draft that may have run. After a pipeline has ended, it
  *      covers no later one, so those can be withdrawn.
+ * D32  A withdrawal, and the closing of the database, interrupt the pipeline. It stops its upload,
+ *      sends nothing more, and ends. Only the answers of the channel take the note back.
  */
 
 import { assert } from '../../base/assert.ts'
@@ -83,6 +85,10 @@ export class Pipeline {
   private note = { serial: 0, stored: Promise.resolve() }
   /** Each recall sends a window again, so dependents wait after the first. */
   private hasRecalled = false
+  /** Defined once `run` has begun. */
+  private channel: DraftChannel | undefined
+  /** D32. See `DraftChannel.interrupt`. */
+  private interruption: { readonly serial: number | undefined } | undefined
   private resume = (): void => {}
 
   constructor(host: PipelineHost) {
@@ -99,11 +105,29 @@ export class Pipeline {
     this.resume()
   }
 
+  /** The size of the largest argument in flight. */
+  get largestBytes(): number {
+    return this.flights.reduce((most, { draft }) => Math.max(most, draft.args.length), 0)
+  }
+
+  /** D32 */
+  interrupt(serial: number | undefined): void {
+    this.interruption = { serial }
+    this.onUpload()
+    this.wake()
+  }
+
+  /** A write may begin its upload after the interruption. */
+  onUpload(): void {
+    if (this.interruption !== undefined && this.flights.length > 0) this.channel?.interrupt?.(this.interruption.serial)
+  }
+
   /**
    * Sends until no draft is left that may be sent. Takes and returns `Outbox.attempted`.
    * @throws What keeps `next` from being decided now.
    */
   async run(channel: DraftChannel, attempted: number): Promise<number> {
+    this.channel = channel
     this.reached = attempted
     this.note.serial = attempted
     try {
@@ -154,6 +178,7 @@ export class Pipeline {
 
   private hasRoom({ batches }: SendWindow): boolean {
     const { flights } = this
+    if (this.interruption !== undefined) return false
     if (flights.length === 0) return true
     if (flights.at(-1)!.batch - flights[0]!.batch + 1 >= batches) return false
     return flights.every(({ answer: { type } }) => type === 'pending' || type === 'decided')
@@ -212,6 +237,7 @@ export class Pipeline {
       acknowledged: this.next!.serial - 1,
       attempted: this.reached,
       note: () => this.noteUpTo(drafts.at(-1)!.serial),
+      isInterrupted: () => this.interruption !== undefined,
     })
     assert(answers.length === drafts.length, 'a channel answers each draft')
     for (const [i, draft] of drafts.entries()) {
@@ -231,9 +257,11 @@ export class Pipeline {
   }
 
   private onAnswer(flight: Flight, answer: Answer): void {
-    flight.answer = answer
     const mayHaveRun =
       answer.type === 'failed' ? isHarmonyError(answer.error) && answer.error.maybeCommitted : answer.type === 'decided'
+    // An interruption is no reason to back off, or to tell the app.
+    const isStopped = this.interruption !== undefined && answer.type === 'failed' && !mayHaveRun
+    flight.answer = isStopped ? { type: 'skipped' } : answer
     // A draft without a note has not left, whatever its answer says.
     if (mayHaveRun && flight.draft.serial <= this.note.serial)
       this.reached = Math.max(this.reached, flight.draft.serial)

@@ -20,7 +20,8 @@
 import type { Database, Transaction } from '../../api/types.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import type { Backend } from '../../core-ports/ports.ts'
+import { endsWithin } from '../../core-ports/pause.ts'
+import type { Backend, Uploading } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import type { Cancel, Random } from '../../platform.ts'
 import { limitOf } from '../format/refusal.ts'
@@ -48,13 +49,16 @@ const clockSerialMax = 2 ** 52
 const permanent: readonly ErrorCode[] = ['CORRUPT', 'QUOTA', 'UNAUTHORIZED', 'VERSION_MISMATCH']
 /** Any other error is reported only after this many retries. */
 const silentRetries = 5
+/** A smaller draft leaves at once, so a closing database has no upload to stop. */
+const uploadBytesMin = 64 * 1024
+const askAgainMs = 250
 
 /** What the application gave; only it knows the type of the argument. */
 export type AnyMutator = (tx: Transaction, args: unknown) => unknown
 
 export interface SenderOptions {
   readonly db: Pick<Database, 'transaction'>
-  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot' | 'isPeer'>
+  readonly core: Pick<Backend, 'clock' | 'subscribe' | 'getMany' | 'statusSnapshot' | 'isPeer'> & Uploading
   readonly outbox: Outbox
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
@@ -91,6 +95,7 @@ export class Sender {
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
     this.queries = new QueryOrder(options.life)
     this.unsubscribe = options.core.subscribe(({ cluster }) => {
+      if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
       const reach = reachOf(cluster, options.room)
       if (reach === options.life.state.reach) return
       this.kept = undefined
@@ -136,6 +141,40 @@ export class Sender {
     }
   }
 
+  /** As `between`, but does not wait for an upload (D32). */
+  withdrawing(serial: number, work: () => Promise<void>): Promise<void> {
+    const { core, outbox } = this.options
+    let stopAsking: Cancel = () => {}
+    // Other tabs may be ahead in the queue for the lock, and each would resume the upload.
+    const ask = (): void => {
+      if (outbox.interruptHolder === undefined || this.state.type === 'stopped') return
+      outbox.interruptHolder(serial)
+      stopAsking = core.clock.after(askAgainMs, ask)
+    }
+    ask()
+    const done = this.between(() => {
+      stopAsking()
+      return work()
+    })
+    this.pipeline?.interrupt(serial)
+    return done.finally(() => stopAsking())
+  }
+
+  /**
+   * D32, for a database that closes. Undefined without an upload. Otherwise it resolves once the
+   * note is taken back, or after that time.
+   */
+  stopUpload(timeoutMs: number): Promise<unknown> | undefined {
+    const { pipeline } = this
+    const { core } = this.options
+    if (pipeline === undefined) return undefined
+    if (pipeline.largestBytes < uploadBytesMin && core.statusSnapshot().cluster.transfers?.up === undefined)
+      return undefined
+    const ended = this.between(async () => this.stop()).catch(() => {})
+    pipeline.interrupt(undefined)
+    return endsWithin(core.clock, timeoutMs, ended)
+  }
+
   /** Sends the drafts that are left through `db`. @throws What keeps one from being decided now. */
   finish(db: SenderOptions['db']): Promise<void> {
     this.options = { ...this.options, db }
@@ -149,6 +188,10 @@ export class Sender {
     this.unsubscribe()
   }
 
+  private get pipeline(): Pipeline | undefined {
+    return this.state.type === 'sending' ? this.state.pipeline : undefined
+  }
+
   private enter(next: State): void {
     if (this.state.type === 'backoff') this.state.cancel()
     if (this.state.type !== 'stopped') this.state = next
@@ -160,11 +203,14 @@ export class Sender {
     const hasTurn = holdups.onWaiting()
     const pipeline = this.newPipeline()
     try {
-      await outbox.exclusively(() => {
-        hasTurn()
-        this.enter({ type: 'sending', pipeline })
-        return this.send(pipeline)
-      })
+      await outbox.exclusively(
+        () => {
+          hasTurn()
+          this.enter({ type: 'sending', pipeline })
+          return this.state.type === 'stopped' ? Promise.resolve() : this.send(pipeline)
+        },
+        serial => pipeline.interrupt(serial),
+      )
       this.enter({ type: 'idle' })
       if (pipeline.isWoken) this.wake()
     } catch (error) {

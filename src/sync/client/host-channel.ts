@@ -76,6 +76,8 @@ export class HostChannel implements DraftChannel {
   private readonly unanswered = new WriteWindow(() => this.core.writes.window ?? 1)
   /** The mutators and schema versions for which the host has asked for a base. */
   private readonly migrated = new Set<string>()
+  /** The serials of the drafts that the connection has got, and has not sent in full. */
+  private readonly uploading = new Set<number>()
   private watermark: Promise<Watermark | undefined> | undefined
   private last: Promise<Departure> | undefined
   private pass: Pass | undefined
@@ -110,6 +112,11 @@ export class HostChannel implements DraftChannel {
       this.last = before.then(({ pass }) => this.depart(pass, batch, delivery, predecessor))
       return this.last.then(({ outcome }) => outcome)
     })
+  }
+
+  /** A guest's upload cannot resume, so that of an earlier draft is not stopped for a later one. */
+  interrupt(serial: number | undefined): void {
+    if (serial === undefined ? this.uploading.size > 0 : this.uploading.has(serial)) this.core.writes.stopUpload()
   }
 
   acknowledge(serial: number): void {
@@ -176,11 +183,18 @@ export class HostChannel implements DraftChannel {
     const isBuiltIn = parseBuiltIn(name) !== undefined
     const record = isBuiltIn && delivery.record?.().creator === undefined ? undefined : this.recordOf(delivery)
     const leave = await this.unanswered.enter(args.length + (record?.length ?? 0))
-    if (connection === undefined || connection !== core.connection) end(pass)
+    if (connection === undefined || connection !== core.connection || batch.isInterrupted?.()) end(pass)
     if (pass.state !== 'open') return { pass, outcome: void leave() }
-    const call = { run, serial, startVersion, name, args, record, isBuiltIn }
+    let hasLeft = false
+    const onLeft = (): void => {
+      hasLeft = true
+      this.uploading.delete(serial)
+    }
+    this.uploading.add(serial)
+    const call = { run, serial, startVersion, name, args, record, isBuiltIn, onLeft }
     const answer = core.writes.call(call, this.owner, { acknowledged: this.acknowledged, predecessor, isRepeated })
     const onError = (error: unknown): Outcome | undefined => {
+      this.uploading.delete(serial)
       if (!isHarmonyError(error)) throw error
       // The host has refused the connection, perhaps that of another user, and not this draft.
       const isTurnedAway = error.code === 'FORBIDDEN' && core.connection === undefined
@@ -192,7 +206,7 @@ export class HostChannel implements DraftChannel {
       end(pass)
       // ORDER2. A host of 0.3 answers a plain TIMEOUT if it cannot tell.
       const isVague = !isPipelined && error.code === 'TIMEOUT' && limitOf(error) === undefined
-      if (isVague || connection !== core.connection) throw maybeRun(error)
+      if (isVague || (hasLeft && connection !== core.connection)) throw maybeRun(error)
       if (pass.state === 'recalled') return undefined
       if (offer === undefined || error.code !== 'VERSION_MISMATCH') throw error
       return void this.migrated.add(offer)

@@ -221,14 +221,14 @@ export class HostLink implements RequestsLink {
     if (this.isOnline(connectionId)) this.send(encodeRequest(request), streamOf(request), false)
   }
 
-  send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void {
+  send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean, onLeft?: () => void): void {
     if (isPrompt) this.silence.expect()
-    this.connection?.transport?.send(bytes, stream)
+    this.connection?.transport?.send(bytes, stream, onLeft)
   }
 
   sendWrite(write: OutgoingWrite): void {
     const transfers = this.host?.about?.compact ? this.events.transfers?.() : undefined
-    if (transfers === undefined) return this.send(write.bytes, streamOfWrites(write.isDraft), true)
+    if (transfers === undefined) return this.send(write.bytes, streamOfWrites(write.isDraft), true, write.onLeft)
     this.silence.expect()
     transfers.send(write)
   }

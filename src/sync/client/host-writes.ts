@@ -12,6 +12,7 @@ import type { Declaration } from './declaration.ts'
 import type { DirectCall } from './direct-calls.ts'
 import { assertTakesBlobs } from './former-host.ts'
 import type { HostLink } from './host-link.ts'
+import type { Asking } from './pending-requests.ts'
 import { WriteSchedule } from './write-schedule.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -22,6 +23,8 @@ type Numbered = (head: {
   readonly serial: number
   readonly startVersion: number
 }) => GuestRequest
+
+type DraftCall = Omit<CallRequest, 'type' | 'number'> & Pick<Asking, 'onLeft'> & { readonly isBuiltIn?: boolean }
 
 export const callMs = 15_000
 
@@ -74,7 +77,7 @@ export class HostWrites {
   }
 
   /** Sends a draft of this user over the present connection. */
-  async call(call: Omit<CallRequest, 'type' | 'number'> & { isBuiltIn?: boolean }, user: string, sequence?: Sequence) {
+  async call({ onLeft, ...call }: DraftCall, user: string, sequence?: Sequence) {
     const { link } = this
     assertTakesBlobs(link, [{ value: call.args }])
     if (!call.isBuiltIn) this.writer.declaration.start(link)
@@ -83,9 +86,15 @@ export class HostWrites {
       connectionId: link.connectionId,
       user,
       sequence,
+      onLeft,
       ...(this.window === undefined && { timeoutMs: callMs }),
     }
     return link.ask('written', number => ({ ...call, type: 'call', number }), asking)
+  }
+
+  /** The protocol cannot take back a part of a message, so this ends the connection. */
+  stopUpload(): void {
+    this.link.reconnect()
   }
 
   acknowledge(outbox: string, serial: number): void {

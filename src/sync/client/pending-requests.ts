@@ -25,12 +25,15 @@ export interface Asking {
   readonly history?: string | undefined
   /** The caller's user id. The request must not take effect in the name of a later user. */
   readonly user?: string | undefined
+  /** Called once the host may get all of the request. Until then it cannot have run. */
+  readonly onLeft?: (() => void) | undefined
 }
 
 export interface OutgoingWrite {
   /** With the head of a pipelined write. */
   readonly bytes: Uint8Array
   readonly isDraft: boolean
+  readonly onLeft: Asking['onLeft']
   /** Resolves when the request is settled, with false if its caller is likely to repeat it. */
   decided(): Promise<boolean>
 }
@@ -46,6 +49,7 @@ interface Pending extends Outgoing {
   /** How many connections have got it. */
   sent: number
   readonly decided: OutgoingWrite['decided']
+  readonly onLeft: Asking['onLeft']
   readonly settle: (result: Answer | HarmonyError) => void
 }
 
@@ -55,7 +59,7 @@ export interface RequestsLink {
   /** As `Transport.isSending`. */
   readonly isSending: boolean
   readonly failedUploads: FailedUploads
-  send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean): void
+  send(bytes: Uint8Array, stream: string | undefined, isPrompt: boolean, onLeft?: () => void): void
   sendWrite(write: OutgoingWrite): void
   /** The error for a request that has got no answer in this time. */
   late(timeoutMs: number): HarmonyError
@@ -86,7 +90,7 @@ export class Requests {
   /** @param type Of the answer. Undefined: any. */
   add(type: Answer['type'] | undefined, request: (number: number) => GuestRequest, asking: Asking): Promise<Answer> {
     const { link } = this
-    const { connectionId, timeoutMs, isWrite = false, sequence, history, user } = asking
+    const { connectionId, timeoutMs, isWrite = false, sequence, history, user, onLeft } = asking
     const number = this.nextNumber++
     const asked = request(number)
     const isDraft = user !== undefined && !isWrite
@@ -132,6 +136,7 @@ export class Requests {
         isPrompt: timeoutMs !== undefined || type === 'pong' || type === 'written',
         sent: 0,
         decided,
+        onLeft,
         settle,
       }
       this.pending.set(number, pending)
@@ -198,13 +203,13 @@ export class Requests {
   }
 
   private send(pending: Pending): void {
-    const { sequence, sent } = pending
+    const { sequence, sent, onLeft } = pending
     const head = this.isPipelined && sequence && { ...sequence, isRepeated: sequence.isRepeated || sent > 0 }
     const bytes = head ? withSequence(head, pending.bytes) : pending.bytes
     const refusal = refusalOf({ ...pending, bytes }, this.link) ?? this.link.failedUploads.refusalOf(bytes.length)
     if (refusal !== undefined) return pending.settle(mayCommit(pending) ? unknown(refusal.message) : refusal)
     pending.sent++
-    if (head) this.link.sendWrite({ bytes, isDraft: !pending.isWrite, decided: pending.decided })
-    else this.link.send(bytes, pending.stream, pending.isPrompt)
+    if (head) this.link.sendWrite({ bytes, isDraft: !pending.isWrite, decided: pending.decided, onLeft })
+    else this.link.send(bytes, pending.stream, pending.isPrompt, onLeft)
   }
 }

@@ -8,7 +8,8 @@ export interface Transport {
   readonly isSending: boolean
   /** For how long an upload may still keep the host from answering a ping. */
   readonly blockedMs: number
-  send(message: Uint8Array, stream: string | undefined): void
+  /** @param onLeft Called before the socket gets the last byte of the message. */
+  send(message: Uint8Array, stream: string | undefined, onLeft?: () => void): void
   receive(frame: Uint8Array): Received
   close(): void
 }
@@ -21,6 +22,12 @@ export class ChunkedTransport extends Chunks implements Transport {
 
   constructor(options: TransportOptions) {
     super({ ...options, messageBytesMax: hostMessageBytesMax })
+  }
+
+  /** The parts of an upload are small. The outbox sends drafts again, unless they are withdrawn. */
+  override close(): void {
+    this.queue.dropSmall(streamOfWrites(true))
+    super.close()
   }
 
   override receive(frame: Uint8Array): Received {

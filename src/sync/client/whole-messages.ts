@@ -40,7 +40,8 @@ export class WholeMessages implements Transport {
     return Math.max(0, this.sinceMs + allowedMs - this.options.clock.now())
   }
 
-  send(message: Uint8Array): void {
+  send(message: Uint8Array, _stream?: string, onLeft?: () => void): void {
+    onLeft?.()
     this.options.write(message)
     if (message.length <= chunkBytes) return
     this.options.write(encodeRequest({ type: 'ping', number: 0 }))

@@ -66,9 +66,10 @@ export class Chunks {
     return Math.min(this.window.waitsSinceMs ?? never, this.incomplete?.atMs ?? never)
   }
 
-  send(message: Uint8Array, stream?: string): void {
+  /** @param onLeft As in `SendQueue.add`. Not for `control`. */
+  send(message: Uint8Array, stream?: string, onLeft?: () => void): void {
     if (stream === control) return this.write(message)
-    this.queue.add(message, stream)
+    this.queue.add(message, stream, onLeft)
     this.fillWindow()
   }
 

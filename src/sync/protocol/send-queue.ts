@@ -10,6 +10,7 @@ export const chunkBytes = 16 * 1024
 interface Queued {
   readonly bytes: Uint8Array
   readonly stream: string | undefined
+  readonly onLeft: (() => void) | undefined
 }
 
 export interface Part {
@@ -31,9 +32,10 @@ export class SendQueue {
   /** The bytes of `small` that were taken since the last turn of `bulk`. */
   private overtaken = 0
 
-  add(bytes: Uint8Array, stream: string | undefined): void {
+  /** @param onLeft Called when the last byte of the message is taken. */
+  add(bytes: Uint8Array, stream: string | undefined, onLeft?: () => void): void {
     const isBulk = bytes.length > chunkBytes || hasStream(this.bulk, stream)
-    ;(isBulk ? this.bulk : this.small).push({ bytes, stream })
+    ;(isBulk ? this.bulk : this.small).push({ bytes, stream, onLeft })
     this.bytes += bytes.length
     this.largest = Math.max(this.largest, bytes.length)
   }
@@ -45,14 +47,14 @@ export class SendQueue {
     assert(small.length + bulk.length > 0, 'a queue with bytes has a message')
     if (first === undefined || (small.length > 0 && this.overtaken < chunkBytes) || hasStream(small, first.stream)) {
       this.overtaken += first === undefined ? 0 : small[0]!.bytes.length
-      return this.shift(small)
+      return this.pass(small)
     }
     this.overtaken = 0
-    if (first.bytes.length <= chunkBytes) return this.shift(bulk)
+    if (first.bytes.length <= chunkBytes) return this.pass(bulk)
     const bytes = first.bytes.subarray(this.offset, this.offset + chunkBytes)
     const rest = first.bytes.length - this.offset - bytes.length
     this.offset = rest === 0 ? 0 : this.offset + chunkBytes
-    if (rest === 0) this.shift(bulk)
+    if (rest === 0) this.pass(bulk)
     return { bytes, rest }
   }
 
@@ -60,6 +62,19 @@ export class SendQueue {
   dropBulk(): void {
     while (this.bulk.length > 0) this.shift(this.bulk)
     this.offset = 0
+  }
+
+  /** Drops the other messages of a stream. Call it only before the connection ends. */
+  dropSmall(stream: string): void {
+    for (const queued of this.small.splice(0)) {
+      if (queued.stream === stream) this.bytes -= queued.bytes.length
+      else this.small.push(queued)
+    }
+  }
+
+  private pass(from: Queued[]): Part {
+    from[0]!.onLeft?.()
+    return this.shift(from)
   }
 
   private shift(from: Queued[]): Part {

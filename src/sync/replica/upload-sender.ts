@@ -11,7 +11,7 @@ import type { HostLink } from '../client/host-link.ts'
 import type { OutgoingWrite } from '../client/pending-requests.ts'
 import { streamOfWrites } from '../client/transport.ts'
 import { deltaBytesMin, encodeManifest, toPayload, writeBase } from '../protocol/payload.ts'
-import { encodeRequest, type UploadRequest } from '../protocol/requests.ts'
+import { encodeRequest } from '../protocol/requests.ts'
 
 export interface SenderHost {
   readonly link: HostLink
@@ -43,10 +43,10 @@ export class UploadSender {
     if (this.waiting !== undefined) return void this.waiting.push(write)
     const { link, clock } = this.host
     const { isDraft, previous } = this
-    const { bytes } = write
+    const { bytes, onLeft } = write
     const { compresses } = link
     const isLarge = bytes.length > stagedBytesMin
-    if (bytes.length < deltaBytesMin || !(compresses || isLarge)) return this.transmit(bytes)
+    if (bytes.length < deltaBytesMin || !(compresses || isLarge)) return this.transmit(bytes, onLeft)
     const atMs = clock.now()
     const mayBeBase = compresses && bytes.length <= writeBase.bytesMax
     const isRecent = mayBeBase && previous !== undefined && atMs - previous.atMs < writeBase.ms
@@ -57,10 +57,10 @@ export class UploadSender {
     this.previous = mayBeBase ? { bytes, isBase, atMs } : undefined
     if (isLarge && !isDelta) return void this.upload(write, isBase).catch(() => this.giveUp())
     const payload = toPayload(isDelta ? delta : bytes, true)
-    this.tell({ type: 'packed', isDraft, isDelta, isBase, payload })
+    this.transmit(encodeRequest({ type: 'packed', isDraft, isDelta, isBase, payload }), onLeft)
   }
 
-  private async upload({ bytes, decided }: OutgoingWrite, isBase: boolean): Promise<void> {
+  private async upload({ bytes, decided, onLeft }: OutgoingWrite, isBase: boolean): Promise<void> {
     const { isDraft, connectionId } = this
     const { link } = this.host
     const [parts, serial] = [partsOf(bytes), ++this.uploads]
@@ -77,7 +77,9 @@ export class UploadSender {
     const missing = parts.filter((_, position) => flags[position] === 1).reverse()
     const confirmed = missing.map(async part => {
       const payload = toPayload(part.bytes, link.compresses)
-      await link.ask('pong', number => ({ type: 'part', number, isDraft, payload }), { connectionId })
+      // The host runs the write when the last part arrives.
+      const asking = { connectionId, onLeft: part === missing.at(-1) ? onLeft : undefined }
+      await link.ask('pong', number => ({ type: 'part', number, isDraft, payload }), asking)
       this.advance(part.bytes.length, 0)
     })
     this.waiting = undefined
@@ -103,11 +105,7 @@ export class UploadSender {
     this.host.onProgress()
   }
 
-  private tell(request: UploadRequest): void {
-    this.transmit(encodeRequest(request))
-  }
-
-  private transmit(bytes: Uint8Array): void {
-    this.host.link.send(bytes, streamOfWrites(this.isDraft), true)
+  private transmit(bytes: Uint8Array, onLeft: OutgoingWrite['onLeft']): void {
+    this.host.link.send(bytes, streamOfWrites(this.isDraft), true, onLeft)
   }
 }

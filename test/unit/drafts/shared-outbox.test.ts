@@ -5,6 +5,7 @@ import { nodeRandom } from '../../../platform/node/host.ts'
 import type { Database, DatabaseEvent, Mutators, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { Encryption } from '../../../src/base/encryption.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
 import type { DatabaseDrafts } from '../../../src/database/core-database.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { EncryptedOutbox } from '../../../src/drafts/outbox/encrypted-outbox.ts'
@@ -19,6 +20,7 @@ async function profile(core = new MemoryCore()) {
   const stored = await openFileOutbox(createMemoryDirectory(), nodeRandom)
   const tabs = new Set<Outbox>()
   let turn = Promise.resolve()
+  let interruptHolder: ((serial: number) => void) | undefined
   const outboxOfTab = (): Outbox => {
     const tell = (change: OutboxChange): void => {
       for (const tab of tabs) if (tab !== own) tab.onChange(change)
@@ -48,10 +50,14 @@ async function profile(core = new MemoryCore()) {
       },
       attempted: () => stored.attempted(),
       noteAttempt: serial => stored.noteAttempt(serial),
-      exclusively(work) {
-        turn = turn.then(work)
+      exclusively(work, onInterrupt) {
+        turn = turn.then(() => {
+          interruptHolder = onInterrupt
+          return work()
+        })
         return turn
       },
+      interruptHolder: serial => interruptHolder?.(serial),
       async close() {
         tabs.delete(own)
       },
@@ -78,6 +84,21 @@ interface Tab {
 }
 
 describe('tabs with one outbox', () => {
+  it('D32: withdraw a draft that another tab is uploading', async () => {
+    const uploads: ((error: unknown) => void)[] = []
+    const stopUpload = (): void => uploads.at(-1)?.(new HarmonyError('TIMEOUT', 'it was stopped'))
+    const core = Object.assign(new MemoryCore(), { stopUpload })
+    const tab = await profile(core)
+    const mutators = { attach: (tx: Transaction) => tx.put('video', 1) }
+    const [first, , third] = [await tab(mutators), await tab(mutators), await tab(mutators)]
+    const write = vi.spyOn(core, 'write').mockImplementation(() => new Promise((_, reject) => uploads.push(reject)))
+    first.mutate.attach()
+    await expect.poll(() => uploads.length).toBe(1)
+    await third.drafts.current![0]!.withdraw()
+    write.mockRestore()
+    expect([first.drafts.current, await first.get('video')]).toEqual([[], undefined])
+  })
+
   it('leave a draft to a tab that knows its mutator, and keep the order', async () => {
     const tab = await profile()
     const log = (name: string) => async (tx: Parameters<Parameters<Database['transaction']>[0]>[0]) => {
