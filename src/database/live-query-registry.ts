@@ -12,6 +12,7 @@ import { invalid, isArray, shown } from '../core-ports/options.ts'
 import type { CoreSnapshot, CoreWrite, Data, Screen } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { roughOps } from '../raft-group/additions/addition.ts'
+import type { AwaitedRuns } from './awaited-runs.ts'
 import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
 import { type LiveQuery, type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
@@ -26,6 +27,11 @@ export interface LivePage extends Screen {
    * the same promise until there is another such write.
    */
   untilCurrent(): Promise<unknown> | undefined
+  /**
+   * Resolves if a run that the screen waits for may be waiting for the caller. `now`: the caller is
+   * such a run. Undefined: there is none.
+   */
+  untilStalled(): Promise<void> | 'now' | undefined
   /** Stops keeping the results up to date, and gives them this error. */
   end(error: unknown): void
 }
@@ -42,6 +48,7 @@ export interface FramedPage {
 /** The screen of drafts (`drafts/screen/`). Its feed never waits for a peer or a host. */
 export interface Frames {
   readonly isOfPeer: boolean
+  readonly runs: AwaitedRuns
   /** The page sets it. */
   page: FramedPage | undefined
   /** Takes the place of `LiveQuery.read`. */
@@ -169,6 +176,10 @@ export class LiveQueryRegistry {
 
   untilCurrent(): Promise<unknown> | undefined {
     return this.page === undefined ? this.untilLoaded : this.page.untilCurrent()
+  }
+
+  untilStalled(): Promise<void> | 'now' | undefined {
+    return this.page?.untilStalled()
   }
 
   use(result: LiveResult): void {

@@ -75,6 +75,7 @@ interface ResultKeeper {
   use(result: LiveResult): void
   /** As in `LivePage`. */
   untilCurrent(): Promise<unknown> | undefined
+  untilStalled?(): Promise<void> | 'now' | undefined
 }
 
 export class LiveResult implements Live<unknown> {
@@ -93,6 +94,8 @@ export class LiveResult implements Live<unknown> {
   private latest: Promise<unknown> | undefined
   /** The promise of the outcome after the own writes that wait to be shown. */
   private next: { readonly after: Promise<unknown>; readonly promise: Promise<unknown> } | undefined
+  /** The same, for callers that the screen may be waiting for. */
+  private early: { readonly of: readonly unknown[]; readonly promise: Promise<unknown> } | undefined
 
   constructor(id: string, source: LiveSource, keeper: ResultKeeper) {
     this.id = id
@@ -110,6 +113,18 @@ export class LiveResult implements Live<unknown> {
     const after = this.keeper.untilCurrent()
     if (this.first.state === 'rejected' && after === undefined) return arrival
     if (after === undefined) return this.next?.promise ?? this.outcome()
+    const stall = this.isPending ? undefined : this.keeper.untilStalled?.()
+    if (stall === 'now') return this.outcome()
+    const current = this.outcomeAfter(after, arrival)
+    if (stall === undefined) return current
+    if (this.early?.of[0] !== current || this.early.of[1] !== stall) {
+      this.early = { of: [current, stall], promise: Promise.race([current, stall.then(() => this.outcome())]) }
+      this.early.promise.catch(() => {})
+    }
+    return this.early.promise
+  }
+
+  private outcomeAfter(after: Promise<unknown>, arrival: Promise<unknown>): Promise<unknown> {
     if (this.next?.after === after) return this.next.promise
     const end = (): void => {
       if (this.next?.after === after) this.next = undefined

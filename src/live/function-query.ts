@@ -8,6 +8,7 @@ import { timeoutMsDefault } from '../core-ports/options.ts'
 import type { CoreSnapshot } from '../core-ports/ports.ts'
 import { RangeSet } from '../core-ports/range-set.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
+import type { AwaitedRuns } from '../database/awaited-runs.ts'
 import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
 import type { LiveHost } from '../database/live-query-registry.ts'
 import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'
@@ -20,12 +21,14 @@ export class FunctionQuery implements LiveQuery {
   readonly group: RangesGroup
   ranges = new RangeSet([])
   private readonly host: LiveHost
+  private readonly runs: AwaitedRuns
   private readonly run: LiveRead
   private outcome: Outcome | undefined
   private originals: Originals | undefined
 
-  constructor(host: LiveHost, group: RangesGroup, result: LiveResult, run: LiveRead) {
+  constructor(host: LiveHost, runs: AwaitedRuns, group: RangesGroup, result: LiveResult, run: LiveRead) {
     this.host = host
+    this.runs = runs
     this.result = result
     this.run = run
     this.group = group
@@ -38,7 +41,9 @@ export class FunctionQuery implements LiveQuery {
 
   async read(snapshot: CoreSnapshot): Promise<boolean> {
     const state = new RecordedState(this.host, snapshot)
-    const outcome = await this.outcomeOf(state)
+    const awaited = this.runs.begin(this.run, state)
+    const outcome = await this.outcomeOf(state, () => awaited.call(() => this.run(state)))
+    awaited.end()
     state.end()
     if (state.isLost) return false
     // A function may throw only because a row that it relies on is not known.
@@ -64,7 +69,7 @@ export class FunctionQuery implements LiveQuery {
   }
 
   /** The whole page waits for it, so a function that does not return is given up. */
-  private outcomeOf(state: RecordedState): Promise<Outcome> {
+  private outcomeOf(state: RecordedState, run: () => unknown): Promise<Outcome> {
     return new Promise(resolve => {
       const clock = timeoutClock(this.host.core.clock)
       const expire = (): void => {
@@ -83,7 +88,7 @@ export class FunctionQuery implements LiveQuery {
         resolve(outcome)
       }
       Promise.resolve()
-        .then(() => this.run(state))
+        .then(run)
         .then(
           value => end({ value }),
           error => end({ error }),

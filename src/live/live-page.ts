@@ -18,6 +18,7 @@ import type { CoreSnapshot, CoreWrite } from '../core-ports/ports.ts'
 import { RangeSet } from '../core-ports/range-set.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { CoreBatch } from '../core-ports/watch-batches.ts'
+import { AwaitedRuns } from '../database/awaited-runs.ts'
 import type { FramedPage, LiveHost, LivePage } from '../database/live-query-registry.ts'
 import {
   isDenial,
@@ -69,6 +70,7 @@ class Page implements LivePage, FramedPage {
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
   private readonly unshown: Unshown
+  private readonly runs: AwaitedRuns
   private readonly retries: Retries
   /** The feed may have left out commits since the last read. */
   private hasGap = false
@@ -87,6 +89,7 @@ class Page implements LivePage, FramedPage {
     this.feed = new Feed(host.core)
     this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
     this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
+    this.runs = host.frames?.runs ?? new AwaitedRuns(host.core.clock)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
     if (host.frames !== undefined) host.frames.page = this
     if (host.core.overlay === undefined) return
@@ -114,6 +117,10 @@ class Page implements LivePage, FramedPage {
     return this.queries.size === 0 || this.host.ended() !== undefined ? undefined : this.unshown.wait()
   }
 
+  untilStalled(): Promise<void> | 'now' | undefined {
+    return this.runs.untilStalled()
+  }
+
   restart(): void {
     const results = [...this.queries.keys()]
     for (const result of results) {
@@ -134,7 +141,7 @@ class Page implements LivePage, FramedPage {
   private queryOf(result: LiveResult): LiveQuery {
     const { source } = result
     return 'read' in source
-      ? new FunctionQuery(this.host, this.functions, result, source.read)
+      ? new FunctionQuery(this.host, this.runs, this.functions, result, source.read)
       : source.open(result, this.host.core)
   }
 

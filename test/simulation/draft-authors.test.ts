@@ -44,6 +44,7 @@ const mutators = {
   edit: (tx: Tx, { id, ...fields }: AnyNote) => tx.collections.notes.update(id, fields),
   quietly: (tx: Tx, note: AnyNote) => tx.collections.notes.put(note).catch(() => {}),
   convert: (tx: Tx, note: AnyNote) => tx.collections.notes.put({ ...note, text: note.body }),
+  tidy: (tx: Tx, note: AnyNote) => tx.collections.notes.insert({ ...note, text: note.body!.trim() }),
   pluck: (tx: Tx, element: object) => tx.collections.notes.update(1, { list: arrayRemove(element) } as never),
   restyle: (tx: Tx, font: string) => tx.collections.notes.update(1, { style: patch({ font }) }),
   purge: (tx: Tx, tag: string) => tx.collections.notes.deleteMany({ where: { tag } }),
@@ -56,7 +57,7 @@ const mutators = {
   },
 }
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
-type App = Database<Release, Args & { sign: number; pluck: object; restyle: string; purge: string }>
+type App = Database<Release, Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string; purge: string }>
 type Kind = 'peer' | 'guest'
 
 async function scene(kind: Kind, ofRoom: Release) {
@@ -260,6 +261,14 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       },
     )
 
+  story(kind, 'D29 an insert may convert in another way than migrate', renamed, async ({ open, quit, stored }) => {
+    const { db } = await open(first)
+    await db.mutate.tidy({ id: 1, body: 'typed ' }).kept
+    await quit(db)
+    expect(await (await open()).send()).toEqual(['ok'])
+    expect(await stored.find()).toEqual([{ id: 1, text: 'typed' }])
+  })
+
   const defaulted = release(z.object({ id, text, tag: z.string().default('red') }), {
     version: 2,
     migrate: ({ body, colour, ...rest }: AnyNote) => ({ ...rest, ...(body && { text: body }), tag: colour }),
@@ -369,6 +378,17 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       expect(await tab.send()).toEqual(['ok', 'ABSENT', 'ABSENT', 'ok'])
       expect(bodiesOf(await stored.find())).toEqual(['edited', 'of another user', 'a', 'b'])
     })
+
+  story(kind, 'D30 an edit means the document that a later mutator has put', first, async ({ open, stored }) => {
+    await stored.put({ id: 1 })
+    const { db, show, send } = await open()
+    db.mutate.file(['a'])
+    db.mutate.save({ id: 2, body: 'put' })
+    await show()
+    await db.draft.notes.update(2, { body: 'edited' }).kept
+    await stored.put({ id: 2 })
+    expect(await send()).toEqual(['ok', 'ok', 'ok'])
+  })
 
   story(kind, 'D30 a mutator that finds its document refuses nothing', first, async ({ open, stored }) => {
     await stored.put({ id: 0 })

@@ -53,7 +53,8 @@ export function draftedArgument(
     return bytes && storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)
   }
   const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {
-    const names = namesOfDraft(definition, kind, fields, () => seen(id))
+    const left = leftBy(definition, fields)
+    const names = { ...namesOfDraft(definition, kind, fields, () => seen(id)), ...(left.length > 0 && { left }) }
     return recent.recall(name, id) === undefined ? { ...names, isBlind: true } : names
   }
   if (write === 'insert' || write === 'put') {
@@ -81,10 +82,8 @@ export function draftedArgument(
   const previewed = previewedIn(change, source => seen(first, source)).filter(() =>
     isDrafted(documentName(name, first)),
   )
-  const left = leftBy(definition, change)
   const names: DeclaredNames = {
     ...namesOf(write, first, change),
-    ...(left.length > 0 && { left }),
     ...(previewed.length > 0 && { previewed }),
   }
   assertChange(definition, first, given, names['variants'] as Variant[] | undefined)
@@ -128,7 +127,7 @@ function assertPatched(definition: Pick<Definition, 'name' | 'schema'>, change: 
     if (path.length === 1 || value === undefined || isOperator(value)) return
     const schemas = fieldsOf(definition).schemasAt(path, known)
     const issues = schemas.map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
-    if (issues.length > 0 && !issues.includes(undefined))
+    if (issues.length > 0 && !issues.includes(undefined) && !fieldsOf(definition).mayPass(path, known))
       throw invalidDocument(definition.name, [
         { message: issues[0]!.message, path: [...path, ...issueOf(issues[0]!).path] },
       ])

@@ -138,7 +138,7 @@ function* withNames(definition: Definition, draft: NamedDraft, current: Fields):
   const withAuthors = (output: Fields, input: Fields): Fields =>
     isKnown ? withFieldsOf(output, input, { wider: author, narrower: own, isParsed: true }) : output
   const made = (yield* awaited(editOf(given, { withAuthors, doubtOf }).decide(current)))!
-  if (write === 'put') return withAuthors(made, fields)
+  if (write === 'put') return withoutLeft(definition, left, current, withAuthors(made, fields))
   if (isKnown) return withoutLeft(definition, left, current, made)
   // The author's names are not known, so a field that this schema ignores may have been meant.
   const declared = namesIn(declaredNames(definition, tagged))

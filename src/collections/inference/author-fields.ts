@@ -86,7 +86,7 @@ export class AuthorFields implements AuthorCheck {
     const field = `"${unknown.paths[0]!.join('.')}" of "${unknown.definition.name}"`
     throw new HarmonyError(
       'VERSION_MISMATCH',
-      `it writes the field ${field}, which the schema here lacks; update the app, or raise the collection's version if the field was removed`,
+      `it writes the field ${field}, which the schema here lacks; update the app, or if the field was removed, raise the collection's version or withdraw the draft`,
     )
   }
 
@@ -98,7 +98,8 @@ export class AuthorFields implements AuthorCheck {
   private note(definition: Definition, given: unknown, among: Path[], results: Fields[], stored?: unknown): void {
     const paths = among.filter(path => this.declared.isUnknownTo(definition, path))
     const version = paths[0] && this.declared.versionAt(definition, paths[0])
+    const isNew = (place: Path): boolean => this.declared.versionAt(definition, place) === undefined
     if (version !== undefined)
-      this.stripped.push({ definition, version, given: given as Fields, stored, paths, results })
+      this.stripped.push({ definition, version, given: given as Fields, stored, paths, results, isNew })
   }
 }

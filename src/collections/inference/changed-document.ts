@@ -7,26 +7,30 @@
 import { isOperator, type Operator } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isRecord, isSame, type Path, valueAt } from '../format/values.ts'
+import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
 import { type DefaultsIn, validatedChange } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { assertNoPaths } from '../schema/dotted-names.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
-import { drawnIn, hasFallback, parsersAt, withStripped } from '../schema/parts.ts'
+import { drawnIn, hasFallback, isFallbackAt, parsersAt, withStripped } from '../schema/parts.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { probed, type Steps, validated } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { agree, originsOf } from './list-pairs.ts'
 import { revised } from './revision.ts'
+import { missingIn } from './unknown-fields.ts'
 
 /** What a run knows beside the document and the change. */
 export interface Run {
   readonly defaults?: DefaultsIn | undefined
   /** Adds the fields of the input that only the author of a draft declares (D17). */
   withAuthors?(output: Fields, input: Fields): Fields
-  /** Says why an operand of `arrayRemove` may differ from the element that the caller meant. */
-  doubtOf?(operand: unknown): string | undefined
+  /**
+   * Says why an operand of `arrayRemove` may differ from the element that the caller meant.
+   * @param isCurrent It parses to itself, and no `migrate` can have changed its element.
+   */
+  doubtOf?(operand: unknown, isCurrent?: boolean): string | undefined
 }
 
 /** One place that a change names, at the top or in a patch. */
@@ -37,6 +41,9 @@ interface Named {
   /** What the schema gets there. */
   value: unknown
 }
+
+const undeclared = 'is not in the schema; check the name, and reach a nested field with patch()'
+const dropped = "is not in the schema's output; check its name and its value, or pass the whole object"
 
 const kindOf = ({ passed }: Named) => (isOperator(passed) ? passed.kind : undefined)
 
@@ -63,8 +70,10 @@ const inputWith = (update: Update, others?: ReadonlyMap<Named, unknown>): Fields
  * @throws VALIDATION
  */
 export function* changedDocument(definition: Definition, stored: Fields, change: Fields, run: Run): Steps<Fields> {
-  const ofMutator = (operand: unknown) =>
-    isRecord(operand) && run.defaults?.defaults.author?.isOlder(definition.name) ? 'is of an older version' : undefined
+  const ofMutator = (operand: unknown, isCurrent = false) =>
+    !isCurrent && isRecord(operand) && run.defaults?.defaults.author?.isOlder(definition.name)
+      ? 'is of an older version'
+      : undefined
   const { defaults, withAuthors = output => output, doubtOf = ofMutator } = run
   const named: Named[] = []
   let plain = operated(definition, stored, change, (place, passed, value) => named.push({ place, passed, value }))
@@ -83,12 +92,24 @@ export function* changedDocument(definition: Definition, stored: Fields, change:
   defaults?.defaults.author?.onWrite(definition.name, given, document, stored)
   const meant = withAuthors(made, given)
   for (const { place, value } of named) {
+    if (value === undefined) yield* assertNoFallback(definition, place, input, made)
     const [found, output] = [valueAt(document, place), valueAt(meant, place)]
     if (value === undefined ? output === undefined && found !== undefined : !holds(found, output, value))
       throw refusal(definition, place, 'would not get the value that this update gives it; put the whole document')
   }
   warnOfStripped(definition, input, document, stored)
   return document
+}
+
+/** The removal of a required field makes its object invalid, and a fallback would replace that. */
+function* assertNoFallback(definition: Definition, place: Place, input: Fields, made: Fields): Steps<void> {
+  for (let depth = 1; depth < place.length; depth++) {
+    const outer = place.slice(0, depth)
+    const [given, output] = [valueAt(input, outer), valueAt(made, outer)]
+    const hasLost = missingIn(isRecord(output) ? output : {}, given).length > 0
+    if (hasLost && (yield* isFallbackAt(definition, outer, input, output)))
+      throw refusal(definition, place, `is required, so the schema would replace all of "${outer.join('.')}"`)
+  }
 }
 
 function hasValueAt(change: unknown, [step, ...rest]: Path): boolean {
@@ -115,14 +136,21 @@ function holds(found: unknown, output: unknown, input: unknown): boolean {
  */
 function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Fields | undefined> {
   const { definition, stored, named } = update
-  for (const one of named) if (kindOf(one) === 'arrayRemove') one.value = yield* withoutParsed(update, one)
+  for (const one of named) if (kindOf(one) === 'arrayRemove') one.value = yield* withoutParsed(update, one, defaults)
   const unions = named.filter(one => kindOf(one) === 'arrayUnion')
   let input = inputWith(update)
   let made = unions.length > 0 ? (yield* probed(definition, input)).made : undefined
   // A list with a maximum or without duplicates may refuse an element that it has already.
   for (const one of made === undefined ? unions : []) {
     const [parse] = parsersAt(definition, one.place, 'elements', update.known)
-    one.value = distinct(stored, one, withStripped(yield* parse!(one.value as []), one.value) as [])
+    const [list, outputs] = [one.value as unknown[], yield* parse!(one.value as [])]
+    const parsed = withValueAt(
+      input,
+      one.place,
+      list.map((element, i) => outputs[i] ?? element),
+    )
+    one.value = distinct(stored, one, valueAt(update.withAuthors(parsed, input), one.place) as [])
+    if (!isSame(one.value, list)) defaults?.defaults.author?.onWrite(definition.name, input, parsed, stored)
   }
   if (made === undefined && unions.length > 0) input = inputWith(update)
   made ??= yield* validated(definition, input)
@@ -136,14 +164,16 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
     if (passed === undefined && output !== undefined && before !== undefined) reset.push(one)
     const kind = kindOf(one)
     if (passed === undefined || (kind === undefined && place.length === 1)) continue
-    // The field's own schema makes nothing of the value, as of an empty text in a form.
-    if (output === undefined && kind === undefined && fieldsOf(definition).schemasAt(place, input).length > 0) {
+    // The field's own schema makes nothing of the value, as of an empty text in a form. Validators
+    // then leave its name in the output, which they do not for a name that they strip or change.
+    const outer = valueAt(made, place.slice(0, -1))
+    if (output === undefined && kind === undefined && isRecord(outer) && Object.hasOwn(outer, place.at(-1)!)) {
       corrected.set(one, undefined)
       continue
     }
     if (output === undefined) {
       defaults?.defaults.author?.onUndeclared(definition.name, place)
-      throw refusal(definition, place, 'is not in the schema; check the name, and reach a nested field with patch()')
+      throw refusal(definition, place, fieldsOf(definition).schemasAt(place, input).length > 0 ? dropped : undeclared)
     }
     if (isSame(value, output)) continue
     if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
@@ -185,25 +215,37 @@ function distinct(stored: Fields, { place, value }: Named, output: readonly unkn
 }
 
 /** Removes by their parsed form the operands of `arrayRemove` that equal no stored element. */
-function* withoutParsed(update: Update, { place, passed, value }: Named): Steps<unknown> {
+function* withoutParsed(update: Update, { place, passed, value }: Named, defaults?: DefaultsIn): Steps<unknown> {
   const operands = (passed as Operator).operand as unknown[]
   const { definition, stored } = update
   const before = (valueAt(stored, place) ?? []) as unknown[]
   const present = new ValueSet(before)
   const missed = operands.filter(one => !present.has(one))
   if (missed.length === 0) return value
-  const doubts = missed.map(one => update.doubtOf(one))
+  const doubts = missed.map((): string | undefined => undefined)
+  const current = new Set<number>()
   const removed = new ValueSet(operands)
   const found = new Set<number>()
   for (const parse of parsersAt(definition, place, 'elements', update.known)) {
     const [outputs, second, elements] = [yield* parse(missed), yield* parse(missed), yield* parse(before)]
+    // A field that only the author declares tells elements apart, too.
+    const given = withValueAt(update.known, place, missed)
+    const made = withValueAt(
+      update.known,
+      place,
+      missed.map((one, i) => outputs[i] ?? one),
+    )
+    const meant = valueAt(update.withAuthors(made, given), place) as unknown[]
+    if (missed.every(one => update.doubtOf(one) === undefined))
+      defaults?.defaults.author?.onWrite(definition.name, given, made, stored)
     // A stored element may be older than a default, or have fields of a newer schema.
     const [known, sought] = [new ValueSet(elements), new ValueSet([])]
     for (const [i, output] of outputs.entries()) {
       if (output === undefined) continue
+      if (definition.migrate === undefined && isSame(output, missed[i])) current.add(i)
       const whole = withStripped(output, missed[i])
       // A stripped field may be a renamed or newer one, which tells the elements apart.
-      const parsed = update.doubtOf(missed[i]) === undefined && !present.has(whole) ? output : whole
+      const parsed = update.doubtOf(missed[i]) === undefined && !present.has(whole) ? meant[i] : whole
       const isStored = present.has(parsed) || known.has(whole)
       if (isStored && (yield* hasFallback(parse, missed[i], output))) {
         if (isRecord(output)) doubts[i] ??= 'has a value that the schema replaces'
@@ -211,12 +253,18 @@ function* withoutParsed(update: Update, { place, passed, value }: Named): Steps<
       }
       removed.add(parsed)
       sought.add(whole)
+      // Both runs return the same Date if it is a constant. It may differ at each start of the app.
+      const mayVary = ([path, drawn]: readonly [Path, unknown]): boolean =>
+        typeof drawn !== 'object' || drawn !== valueAt(second[i], path) || before.some(one => agree(one, missed[i]))
       if (isStored) found.add(i)
-      else if (drawnIn(missed[i], output, second[i]).length > 0) doubts[i] ??= 'lacks a value that the schema generates'
+      else if (drawnIn(missed[i], output, second[i]).some(mayVary))
+        doubts[i] ??= 'lacks a value that the schema generates'
     }
     for (const [i, element] of elements.entries()) if (sought.has(element)) removed.add(before[i])
   }
-  const doubt = doubts.find((one, i) => one !== undefined && !found.has(i))
+  const doubt = missed
+    .map((one, i) => (before.length > 0 ? update.doubtOf(one, current.has(i)) : undefined) ?? doubts[i])
+    .find((one, i) => one !== undefined && !found.has(i))
   if (doubt === undefined) return before.filter(one => !removed.has(one))
   throw refusal(
     definition,

@@ -74,7 +74,10 @@ function keptNames(definition: Definition, documents: readonly Fields[], place: 
     const probe = copyOf(document)
     for (const object of objectsAt(probe, place)) Object.assign(object, { [madeUpName]: value })
     const result = resultAtOnce(definition.schema, probe)
-    return result?.issues === undefined && objectsAt(result?.value, place).some(object => !(madeUpName in object))
+    if (result?.issues !== undefined) return false
+    // A map may change the case of its keys.
+    const isMadeUp = (name: string): boolean => name.toLowerCase().includes(madeUpName.toLowerCase())
+    return objectsAt(result?.value, place).some(object => !Object.keys(object).some(isMadeUp))
   })
   if (!isFixed) return undefined
   const known = keptBefore.get(definition.schema) ?? new Map<string, readonly string[]>()

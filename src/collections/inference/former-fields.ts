@@ -22,13 +22,15 @@ export interface Stripped {
   readonly paths: readonly Path[]
   /** The documents that may have those values under new names. */
   readonly results: readonly Fields[]
+  /** Whether the author's schema lacks this field. */
+  readonly isNew: (place: Place) => boolean
 }
 
 /** @throws VALIDATION */
 export async function assertConverted(all: readonly Stripped[]): Promise<void> {
   /** An import has the same fields in thousands of documents. */
   const known = new Map<string, readonly Place[]>()
-  for (const { definition, version, given, stored, paths, results } of all) {
+  for (const { definition, version, given, stored, paths, results, isNew } of all) {
     const probes = new Probes(definition, version)
     const change = Object.fromEntries(paths.map(([name]) => [name, fieldOf(given, name!)]))
     const input = await completed(probes, change, results[0]!)
@@ -36,9 +38,9 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
     for (const path of paths) {
       const field = `${definition.name}.${placeOf(path).join('.')}`
       const places = known.get(field) ?? (await placesOf(probes, input, path))
-      // A conversion may use the stored document, and so differ from that of `migrate`.
+      // A conversion may differ from that of `migrate`, for example by using the stored document.
       const isSetAnew = (place: Place): boolean =>
-        stored !== undefined &&
+        (stored !== undefined || isNew(place)) &&
         place[0] !== path[0] &&
         Boolean(valueAt(given, place)) &&
         !isSame(valueAt(given, place), valueAt(stored, place))

@@ -127,8 +127,8 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
   }
   const whole = mapChange(fields, (value, place) => withFieldsOf(value, valueAt(current, place), schemas, place))
   // The texts and numbers of the base were seen to stay as they are.
-  const doubtOf = (operand: unknown) =>
-    typeof operand === 'object' || base === undefined ? `is of version ${old.from}` : undefined
+  const doubtOf = (operand: unknown, isCurrent = false) =>
+    !isCurrent && (typeof operand === 'object' || base === undefined) ? `is of version ${old.from}` : undefined
   const run = async (change: Fields) =>
     carriedOut(changedDocument(definition, current, change, { doubtOf, defaults: old.defaults }))
   // The operators may need the other fields of the change, such as a new tag.

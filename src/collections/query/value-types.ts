@@ -60,9 +60,15 @@ function assertBoundsFit(definition: Definition, field: string, bounds: GivenRan
 }
 
 function assertLastFits(definition: Definition, field: string, last: Fields): void {
-  const value = fieldOf(last, field) ?? valueAt(last, stepsOf(field)) ?? null
+  const tree = fieldsOf(definition)
+  const given = [fieldOf(last, field), valueAt(last, stepsOf(field))]
+  const value = given[0] ?? given[1] ?? null
+  // A function in the schema may have made a stored value null, although its type is not nullable.
+  const mayBeStored = (): boolean =>
+    given.includes(null) &&
+    tree.places().every(([name]) => fieldOf(last, name!) !== undefined || !tree.isRequired(name!))
   // A missing id has an error of its own.
-  if (value === null && field !== definition.key && fieldsOf(definition).isRequired(field))
+  if (value === null && field !== definition.key && tree.isRequired(field) && !mayBeStored())
     throw invalid(
       `after.${field} is missing, but the query sorts by it, and "${definition.name}" requires it; pass the whole last document, or the cursor from page`,
     )

@@ -69,7 +69,7 @@ export function* validatedWithDefaults(
     if (drawn.length === 0) return made
     const moved = movesOf(earlier?.elements ?? [], earlier ? elementsOf(given, drawn) : [])
     const kept: Filled = (earlier?.fields ?? []).flatMap(([path, value]) =>
-      moved(path) ? [[moved(path)!, value]] : [],
+      moved(path) && valueAt(given, moved(path)!) === undefined ? [[moved(path)!, value]] : [],
     )
     if (draft === undefined) made = yield* withRandomDefaults(definition, given, made, kept)
     else [made, ids] = yield* withIds(definition, draft, { given, made, drawn, kept, moved })

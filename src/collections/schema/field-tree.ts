@@ -132,6 +132,16 @@ class FieldTree {
     return objects.length > 0 && objects[by](one => one.others === 'strips' && !declares(one, name))
   }
 
+  /** Whether a variant that the document's tags allow takes any value at this path. */
+  mayPass(path: Path, document: unknown): boolean {
+    const passes = ({ others, rest }: Shape) => (others ? others === 'takes' && !rest : this.passesUndeclared)
+    return path.some((step, i) => {
+      const shapes = this.shapes('input', this.schemasAt(path.slice(0, i), document))
+      const variants = this.fitting(shapes, path.slice(0, i).reduce(fieldOf, document))
+      return variants.some(one => isObject(one) && passes(one) && !declares(one, `${step}`))
+    })
+  }
+
   /** Whether this field is not declared, although the schema's results may have it. */
   onlyPasses(path: Path, name: string): boolean {
     if (!this.passesUndeclared) return false

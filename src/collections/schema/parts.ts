@@ -55,8 +55,14 @@ export function parsersAt(
   return schemas.length === 0 ? [inDocument] : schemas.map(parserOf)
 }
 
-/** Two runs may fall into one tick, so any time counts, except the usual constant for "never". */
-const mayBeNow = (value: unknown): boolean => areTimesInOrder(value) && Number(value) !== 0
+const [earliestMs, latestMs] = [Date.UTC(2001, 0), Date.UTC(2200, 0)]
+
+/** Two runs may fall into one tick, so each time counts that a clock can show, in any unit. */
+function mayBeNow(value: unknown): boolean {
+  if (!areTimesInOrder(value)) return false
+  const times = typeof value === 'number' ? [value * 1000, value, value / 1000] : [Number(new Date(value as string))]
+  return times.some(ms => !(ms < earliestMs || ms > latestMs))
+}
 
 /** The defaults in an output that are random or come from the clock, as a second run shows. */
 export const drawnIn = (input: unknown, output: unknown, second: unknown): Filled =>
@@ -72,6 +78,19 @@ export function* hasFallback(parse: Parser, input: unknown, output: unknown): St
     const other = typeof value === 'number' ? 2 * value + Math.sign(value) : `x1${value}`
     const [again] = yield* parse([withValueAt(input, path, other)])
     if (value === null || (other !== value && isSame(valueAt(again, path), made))) return true
+  }
+  return false
+}
+
+/** Whether the schema of this place also makes that output of a value that cannot be valid. */
+export function* isFallbackAt(definition: Definition, place: Place, input: Fields, output: unknown): Steps<boolean> {
+  for (const schema of fieldsOf(definition).schemasAt(place, input)) {
+    try {
+      const result = yield* awaited(schema['~standard'].validate(Symbol()))
+      if (result.issues === undefined && isSame(result.value, output)) return true
+    } catch {
+      // A function of the app has refused the value.
+    }
   }
   return false
 }

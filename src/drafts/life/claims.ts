@@ -22,14 +22,21 @@ export interface Claim {
 
 /** Each edit stores and sends them. */
 const previewedMax = 64
-const ids = 2 ** 32
+const [collections, series, ids] = [2 ** 14, 2 ** 11, 2 ** 28]
 
-/** Its upper 16 bits stand for the collection. */
+const hashOf = (text: string, count: number): number => (crc32c(encodeText(text)) >>> 0) % count
+
+/** Ids of one *series* differ only in what counts: their digits, and one or two last letters. */
+const seriesOf = (id: unknown): string => `${id}`.replace(/\d/g, '').replace(/(^|[^a-z])[a-z]{1,2}$/i, '$1')
+
+/** From its upper bits down, it stands for the collection, the series and the id. */
 export const checksumOf = ({ collection, id }: DocumentRef): number =>
-  (crc32c(encodeText(collection)) & 0xffff) * ids + (crc32c(encodeText(`${typeof id} ${id}`)) >>> 0)
+  (hashOf(collection, collections) * series + hashOf(seriesOf(id), series)) * ids + hashOf(`${typeof id} ${id}`, ids)
 
-const inCollectionOf = (checksum: number, all: Inserted): Inserted =>
-  all.filter(one => Math.floor(one / ids) === Math.floor(checksum / ids))
+const inGroupOf = (checksum: number, all: Inserted, size: number): Inserted =>
+  all.filter(one => Math.floor(one / size) === Math.floor(checksum / size))
+
+const inCollectionOf = (checksum: number, all: Inserted): Inserted => inGroupOf(checksum, all, series * ids)
 
 /** Undefined if the preview has not inserted the document. */
 export function claimOf(creator: string, document: DocumentRef, ofPreview: Inserted): Claim | undefined {
@@ -53,6 +60,8 @@ export function isDisplaced({ checksum, at, count, previewed }: Claim, ofRun: In
   if (now.every(one => previewed.includes(one))) return false
   const position = now.indexOf(checksum)
   if (position < 0) return true
+  // An id that is not counted names the same document at any position.
+  if (inGroupOf(checksum, now, ids).every(one => one === checksum || previewed.includes(one))) return false
   // After the numbers 2 and 3 have become 3 and 4, there is a 3, but it is another document.
   const lacksOne = previewed.length < count ? now.length === count : previewed.some(one => !now.includes(one))
   return lacksOne && position !== at && now.length - position !== count - at

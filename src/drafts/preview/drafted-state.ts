@@ -59,6 +59,8 @@ export class DraftedState implements TransactionCore {
   readonly writes: OwnWrites
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined
+  /** Reads below that have no answer yet. */
+  unanswered = 0
   readonly snapshot: () => CoreSnapshot
   private readonly core: CommittedState['core']
   private readonly below: Below
@@ -105,7 +107,10 @@ export class DraftedState implements TransactionCore {
     const { trace } = this
     const own = keys.map(key => this.writes.get(key))
     const others = keys.filter((_, i) => own[i] === undefined)
-    const stored = others.length === 0 ? undefined : await this.below.getMany(others, inState(options, this.name), this)
+    const stored =
+      others.length === 0
+        ? undefined
+        : await this.counted(() => this.below.getMany(others, inState(options, this.name), this))
     const entries = stored && others.length === keys.length ? stored : mergedEntries(this.packer, keys, own, stored)
     if (trace === undefined) return entries
     const reader = new EntryReader(entries)
@@ -125,9 +130,20 @@ export class DraftedState implements TransactionCore {
     const isPlain = follow === undefined && count === undefined && request.with === undefined
     assert(isPlain, 'drafts lie over plain scans only')
     const { trace } = this
-    const page = await traced(trace, () => this.pageOf(request, trace, asked => this.below.scan(asked, this)))
+    const page = await traced(trace, () =>
+      this.pageOf(request, trace, asked => this.counted(() => this.below.scan(asked, this))),
+    )
     trace?.pages.push({ request, digest: digestOf(page) })
     return page
+  }
+
+  private async counted<T>(read: () => T | Promise<T>): Promise<T> {
+    this.unanswered++
+    try {
+      return await read()
+    } finally {
+      this.unanswered--
+    }
   }
 
   /** Reads the stored keys of these traces together, so that `repeat` need not ask for each. */

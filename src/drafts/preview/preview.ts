@@ -17,6 +17,7 @@ import { endsWithin } from '../../core-ports/pause.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
 import { hasPassed, type Watermark } from '../../core-ports/serial-gaps.ts'
+import type { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
@@ -29,6 +30,8 @@ import { PreviewRun, type RecordingHost } from './preview-run.ts'
 import { type Lack, Trace } from './trace.ts'
 
 export interface PreviewHost extends RecordingHost {
+  /** Only if a screen waits for the preview. */
+  readonly runs?: AwaitedRuns
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
   readonly mutators: ReadonlyMap<string, AnyMutator>
@@ -238,14 +241,14 @@ export class Preview {
       ops = written
     }
     this.db ??= host.over(this.state)
+    const awaited = call.isOfApp ? host.runs?.begin(mutator, this.state) : undefined
     try {
       await this.db.transaction(
         async tx => {
           own = tx as CoreTransaction
           record.begin(own.defaults)
-          running = Promise.resolve(
-            call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call))),
-          )
+          const run = () => call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
+          running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
           await running
           record.assertCreated()
           if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
@@ -272,6 +275,7 @@ export class Preview {
       if (reason !== undefined) refusal = { code: codeOf(error), reason }
     } finally {
       this.state.trace = undefined
+      awaited?.end()
     }
     // What a mutator makes of other data that this device lacks cannot be known.
     const isGuess = trace.assumed.some(key => !ops.some(op => equalBytes(op.key, key)))

@@ -15,7 +15,7 @@
 import type { DraftedArgument } from '../../database/collection-layer.ts'
 import { comparable } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
-import { claimOf, isDisplaced } from '../life/claims.ts'
+import { checksumOf, claimOf, isDisplaced } from '../life/claims.ts'
 import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
 import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
@@ -71,6 +71,12 @@ export class Creators {
   /** D30. An id that a schema has drawn needs none (D23). */
   private claimOn(creator: Call, target: Target) {
     if (!creator.isOfApp || creator.defaults.some(value => value === target.id)) return undefined
+    const all = [...this.life.state.ofApp]
+    const checksum = checksumOf(target)
+    // The edit means the document that a later mutator has put over the created one.
+    const replaces = ({ inserted, created }: Call) =>
+      inserted?.includes(checksum) && created?.has(target.name) === false
+    if (all.slice(all.indexOf(creator) + 1).some(replaces)) return undefined
     const shown = this.host.shownCreator(target.name)
     return claimOf(creator.id, target, (shown?.call === creator ? shown : creator).inserted ?? [])
   }

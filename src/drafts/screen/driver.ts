@@ -5,6 +5,7 @@ import { EntryReader } from '../../core-ports/entries.ts'
 import { inState, readDefaults, readOptions } from '../../core-ports/options.ts'
 import type { Backend, CoreSnapshot, Cursor } from '../../core-ports/ports.ts'
 import { unpackBatches } from '../../core-ports/watch-batches.ts'
+import type { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import type { Call } from '../life/call.ts'
 import { type Ground, groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
@@ -48,6 +49,7 @@ export type PageEffect = EffectOf<'cleared' | 'outdated' | 'publish' | 'grant' |
 export interface PageSide {
   readonly overlay: OptimisticEdits
   readonly draftChanges: { made: number }
+  readonly runs: AwaitedRuns
   /** Undefined unless this is a guest with a base. */
   readonly results: GuestResults | undefined
   perform(effect: PageEffect): void
@@ -342,7 +344,7 @@ export class Driver {
   ): Promise<Preview> {
     // The next user of an open database must not see what the outbox's owner has drafted.
     const shown = this.host.elsewhere?.isOwner?.() === false ? [] : drafts
-    const preview = await Preview.of(ground, shown, { ...this.host, endsBefore }, this.latest)
+    const preview = await Preview.of(ground, shown, { ...this.host, endsBefore, runs: this.page.runs }, this.latest)
     this.latest = preview
     return preview
   }

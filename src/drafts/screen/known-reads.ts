@@ -100,7 +100,8 @@ export class DraftReads extends KnownReads {
     if (trace === undefined) throw cacheMiss()
     for (const one of 'keys' in lack ? lack.keys.map(key => ({ keys: [key] })) : [lack]) {
       const denial = this.known.denialOf(nameOf(one))
-      if (denial === undefined) trace.lacks.push(one)
+      // A draft that has left may have committed the unique entry that it had found absent.
+      if (denial === undefined || (denial.error === undefined && denial.mayEnd?.() === false)) trace.lacks.push(one)
       // A document that is closed to the guest is absent to it, but a closed key has some value.
       else if (denial.error !== undefined && rangesOf(one)[0]!.from?.[0] !== collectionsTag) throw denial.error
     }

@@ -21,7 +21,7 @@ export interface Row {
 export interface Denial {
   /** Undefined: only drafts do without the answer. */
   readonly error?: unknown
-  /** Whether a draft still waits that may give the guest this right. */
+  /** Whether a draft still waits that may give the guest this right, or write this key. */
   readonly mayEnd?: () => boolean
 }
 

@@ -96,7 +96,8 @@ export class Loader {
       const present = new Set(rows.map(({ key }) => keyText(key)))
       const isSure = (key: Uint8Array): boolean =>
         present.has(keyText(key)) || layout?.documentsOf(key) === undefined || layout.isDocument(key)
-      const denials = keys.filter(key => !isSure(key)).map(key => [keyText(key), {}] as const)
+      const denial = { mayEnd: this.options.whileDrafts() }
+      const denials = keys.filter(key => !isSure(key)).map(key => [keyText(key), denial] as const)
       return { ranges: keys.filter(isSure).map(rangeOfKey), rows, denials }
     } catch (error) {
       // A scan also times out for as long as its index is built, which results must not wait for.

@@ -21,6 +21,7 @@ import type {
 } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
 import { type CoreBatch, packBatches } from '../../core-ports/watch-batches.ts'
+import { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { originOf } from '../../database/equal-results.ts'
 import type { FramedPage, Frames } from '../../database/live-query-registry.ts'
 import type { LiveQuery } from '../../database/live-result.ts'
@@ -54,6 +55,7 @@ export class Screen implements Data, Frames, PageSide {
   /** The driver joins them, together with the ranges of the drafts. */
   readonly liveRangesMax = Number.POSITIVE_INFINITY
   readonly overlay: OptimisticEdits
+  readonly runs: AwaitedRuns
   readonly isOfPeer: boolean
   page: FramedPage | undefined
   passed = 0
@@ -82,6 +84,7 @@ export class Screen implements Data, Frames, PageSide {
     this.clock = core.clock
     this.isOfPeer = core.isPeer === true
     this.overlay = new OptimisticEdits(core.clock)
+    this.runs = new AwaitedRuns(core.clock)
     this.driver = new Driver(core, host, this, layoutOf)
     this.shownUser = this.driver.user
     if (host.elsewhere !== undefined) core.subscribe(() => void Promise.resolve().then(() => this.onStatus()))

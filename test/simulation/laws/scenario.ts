@@ -77,6 +77,8 @@ class Scenario {
     if (sender === 'next release' && this.release.failsFor !== undefined) {
       send()
       await this.judgeDrafts()
+      // The model learns the generated values now, because nobody can read them after the failure.
+      await this.compareStored('Effect')
       await this.upgrade()
     } else if (sender === 'older tab') {
       this.judge.note('a tab of the first release opens, while the author cannot send')

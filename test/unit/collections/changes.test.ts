@@ -333,6 +333,53 @@ describe.each(Object.entries({ direct, asDraft }))('with a schema that replaces 
     await expect(update(listOf(z.object({ kind })), row, change)).rejects.toThrow('replaces')
   })
 
+  const home = z.object({ street: z.string(), zip: z.string().length(2) })
+  const [byMail, byPhone] = [z.object({ street: z.string() }), z.object({ zip: z.string() })]
+  it.each<[z.ZodType, Row]>([
+    [home.optional().catch(undefined), { zip: 'long' }],
+    [home.nullable().catch(null), { zip: 'long' }],
+    [home.optional().catch(undefined), { zip: undefined }],
+    [home.catch({} as never), { zip: undefined }],
+    [z.record(z.string().toLowerCase(), z.string()), { Floor: '2' }],
+    [z.union([byMail, byPhone]), { zip: '34' }],
+  ])('a patch whose value is dropped, or that ends in a fallback, is refused (%#)', async (field, fields) => {
+    const [schema, row] = [z.object({ id: z.string(), field }), { id: 'a', field: { street: 'a', zip: '12' } }]
+    await expect(update(schema, row, { field: patch(fields) })).rejects.toThrow('cannot update')
+  })
+
+  it('a patch removes an optional field of an object with a fallback', async () => {
+    const schema = z.object({ id: z.string(), home: home.partial().catch({}) })
+    const change = { home: patch({ zip: undefined }) }
+    expect(await update(schema, { id: 'a', home: { zip: '12' } }, change)).toEqual({ id: 'a', home: {} })
+  })
+
+  it.each([new Date('2030-01-01'), '9999-12-31', Number.MAX_SAFE_INTEGER])('%s is no clock', async value => {
+    const schema = listOf(z.object({ name: z.string(), until: z.any().default(value) }))
+    const row = { id: 'a', list: [{ name: 'a', until: value }] }
+    expect(await update(schema, row, { list: arrayRemove({ name: 'b' }) })).toEqual(row)
+  })
+
+  it('arrayRemove refuses an element without the time at which the app has started', async () => {
+    const schema = listOf(z.object({ name: z.string(), at: z.date().default(new Date('2030-01-02')) }))
+    const row = { id: 'a', list: [{ name: 'a', at: new Date('2030-01-01') }] }
+    await expect(update(schema, row, { list: arrayRemove({ name: 'a' }) })).rejects.toThrow('generates')
+  })
+
+  it('arrayUnion adds nothing to a full list if only a stripped field differs', async () => {
+    const schema = z.object({ id: z.string(), list: z.array(z.object({ name: z.string() })).max(1) })
+    const row = { id: 'a', list: [{ name: 'a' }] }
+    expect(await update(schema, row, { list: arrayUnion({ name: 'a', typo: 1 }) })).toEqual(row)
+  })
+
+  it.each([
+    z.union([z.object({ kind: z.literal('a'), x: z.number() }), z.looseObject({ kind: z.literal('b') })]),
+    type({ kind: "'a'", x: 'number' }).or({ kind: "'b'" }),
+  ])('a patch sets a field that its variant only passes (%#)', async body => {
+    const schema = typeof body === 'function' ? type({ id: 'string', body }) : z.object({ id: z.string(), body })
+    const made = await update(schema, { id: 'a', body: { kind: 'b' } }, { body: patch({ x: 'text' }) })
+    expect(made).toEqual({ id: 'a', body: { kind: 'b', x: 'text' } })
+  })
+
   it('a patch clears a field by an empty text', async () => {
     const floor = z.preprocess(text => text || undefined, z.string().optional())
     const schema = z.object({ id: z.string(), home: z.object({ floor }) })
@@ -349,4 +396,31 @@ it('arrayUnion adds a converted element beside an empty one that is stored alrea
 
 it('the call of a draft refuses a patched value that no variant takes', () => {
   expect(() => drafted(validators.zod.block, { body: patch({ text: 1 }) })).toThrow('body.text')
+})
+
+it('without migrate, an older arrayRemove of a whole element that is gone succeeds', async () => {
+  const schema = z.object({ id: z.string(), list: z.array(z.object({ name: z.string() })) })
+  for (const list of [[], [{ name: 'b' }]]) {
+    const argument = { ...drafted(schema, { list: arrayRemove({ name: 'a' }) }), base: { id: 'a', list } }
+    const definition = { ...definitionOf(schema, 2), migrate: undefined }
+    expect(await (await draftedEdit(definition, 'update', argument)).decide({ id: 'a', list })).toEqual(argument.base)
+  }
+})
+
+describe('an older tab', () => {
+  it('does not remove an element that differs in a field of the author', async () => {
+    const listOf = (more: object) => z.object({ id: z.string(), list: z.array(z.object({ a: z.string(), ...more })) })
+    const argument = drafted(listOf({ b: z.string().optional() }), { list: arrayRemove({ a: 'x', b: 'y' }) })
+    const row = { id: 'a', list: [{ a: 'x' }] }
+    expect(await run(listOf({}), argument, row)).toEqual(row)
+  })
+
+  it('drops the new field of the variant that a put leaves', async () => {
+    const variant = (kind: string, more = {}) => z.object({ id: z.string(), kind: z.literal(kind), ...more })
+    const schemaOf = (more = {}) => z.discriminatedUnion('kind', [variant('one'), variant('two', more)])
+    const row = { id: 'a', kind: 'one' }
+    const argument = collectionLayer(rowsWith(schemaOf({ b: z.string() }))).draftedArgument('rows', 'put', [row])
+    const edit = await draftedEdit(definitionOf(schemaOf()), 'put', argument)
+    expect(await edit.decide({ id: 'a', kind: 'two', b: 'y' })).toEqual(row)
+  })
 })

@@ -125,3 +125,15 @@ describe.each(Object.entries(schemas))('%s', (_, given) => {
     expect(warnings).toEqual([expect.stringContaining('"rnak"')])
   })
 })
+
+it('takes a whole document as after, also if the schema has made a required field null', async () => {
+  const schema = z.object({ id: z.number(), title: z.string().overwrite(title => title || (null as never)) })
+  const posts = collection({ schema, key: 'id' })
+  const db = createDatabase<{ posts: typeof posts }>(await openLoneCore(), undefined, {
+    collections: collectionLayer({ posts }),
+  })
+  onTestFinished(() => db.close())
+  await db.collections.posts.putMany(['', 'a'].map((title, id) => ({ id, title })))
+  const [after, next] = await db.collections.posts.find()
+  expect(await db.collections.posts.find({ orderBy: 'title', after: after! })).toEqual([next])
+})

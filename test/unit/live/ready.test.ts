@@ -86,3 +86,32 @@ it('shows a commit before the rest of a long queue, and never steps back', async
   expect(await ready).toBe(10)
   expect(seen).toEqual([...seen].sort((a, b) => a - b))
 })
+
+it.each(['before', 'after'])('does not wait for a function that awaits it %s a read', async when => {
+  let other: { readonly ready: Promise<unknown> }
+  async function counted(rows: { count(): Promise<number> }): Promise<number> {
+    if (when === 'before') await other.ready
+    const count = await rows.count()
+    if (when === 'after') await other.ready
+    return count
+  }
+  const start = await offlineDevice(
+    { rows: collection({ schema: z.object({ id: z.number() }), key: 'id' }) },
+    {
+      async add({ collections: { rows } }, offset: number) {
+        await rows.put({ id: offset + (await counted(rows)) })
+      },
+    },
+  )
+  const { db } = await start()
+  other = db.collections.rows.liveCount()
+  await other.ready
+  const count = db.live(['count'], state => counted(state.collections.rows))
+  expect(await count.ready).toBe(0)
+  await db.collections.rows.put({ id: 0 })
+  expect(count.current).toBe(1)
+  for (const total of [2, 3]) {
+    db.mutate.add(0)
+    expect(await count.ready).toBe(total)
+  }
+})

@@ -1,6 +1,6 @@
 /** What a query selects. The model tests and sorts every document, whichever indexes exist. */
 import type { App } from './app.ts'
-import { leavesOf } from './schema.ts'
+import { type Field, leavesOf, variantsOf } from './schema.ts'
 import { contains, type Fields, isFields, known } from './values.ts'
 import { type Doubt, refuse } from './verdict.ts'
 
@@ -81,7 +81,11 @@ function check(app: App, query: Query, doubt: (cause: Doubt) => void): void {
     assertFits(name, value)
     const { way } = leaves.find(({ path }) => path === name)!
     if (value !== null) continue
-    if (way.every(({ presence }) => presence === 'required')) refuse('after lacks a required field')
+    const isRequiredIn = (fields: readonly Field[]): boolean =>
+      leavesOf({ type: 'object', fields }).some(
+        leaf => leaf.path === name && leaf.way.every(({ presence }) => presence === 'required'),
+      )
+    if (variantsOf(app.shape).every(isRequiredIn)) refuse('after lacks a required field')
     if (!(way[0]!.name in after) && ['required', 'nullable'].includes(way[0]!.presence))
       doubt('after lacks a field that may be null')
   }

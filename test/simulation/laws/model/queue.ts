@@ -86,7 +86,7 @@ export class Queue {
     )
       doubts.push('a draft builds on one that has ended otherwise than shown')
     if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
-      doubts.push('a mutator passes a field under its former name')
+      doubts.unshift('a mutator passes a field under its former name')
     if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
     else if (release && isHitBy(release, draft, hasOtherBase || this.journey.mayLackBase))
       doubts.push('a converted field may differ from its base')
