@@ -3,14 +3,7 @@
 import type { ByteRange } from '../base/bytes.ts'
 import { clusterId, timestamp } from '../base/ids.ts'
 import { encodeText } from '../base/text.ts'
-import {
-  documents,
-  importRow,
-  isReplacingAt,
-  keysAndCatalog,
-  savedRanges,
-  underImport,
-} from '../core-ports/backup-rows.ts'
+import { documents, importRow, keysAndCatalog, savedRanges, underImport } from '../core-ports/backup-rows.ts'
 import { EntryReader, lastKey } from '../core-ports/entries.ts'
 import { aborted } from '../core-ports/options.ts'
 import type { CorePage, CoreReadOptions, Data } from '../core-ports/ports.ts'
@@ -63,7 +56,7 @@ async function assertNotImporting({ core, snapshot }: SavedState, read: CoreRead
   if (!row.next() || !row.present) return
   const first = { ...options, reverse: false, keysOnly: true, limit: 1, continuation: undefined }
   const has = async (range: ByteRange) => (await core.scan({ ...first, ...range })).entries.count > 0
-  if (isReplacingAt(row) || (await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
+  if ((await has(documents)) || !(await has(keysAndCatalog))) throw underImport()
 }
 
 async function* piecesOf(saving: Saving): AsyncGenerator<Uint8Array> {

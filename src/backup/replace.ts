@@ -11,7 +11,7 @@ import { catalogRow, importRow, isCatalog, replacedRanges } from '../core-ports/
 import { partsOf } from '../core-ports/encoding/key.ts'
 import { EntryReader } from '../core-ports/entries.ts'
 import { batchBytesMax, batchOpsMax } from '../core-ports/limits.ts'
-import { aborted, readDefaults, shownKey, transferMs } from '../core-ports/options.ts'
+import { aborted, readDefaults, shownKey, storeReads, transferMs } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
 import type { CoreOp } from '../core-ports/ports.ts'
 import { withoutOlderBlocks } from '../core-ports/replacement/blocks.ts'
@@ -82,7 +82,7 @@ export class ReplacingImport {
     const { core } = this.importing
     if (!(await this.commitAtOnce())) await this.commitStaged()
     if (core.context.screen === undefined) return
-    const { name, version } = await core.snapshot({ ...readDefaults, consistency: 'local' })
+    const { name, version } = await core.snapshot({ ...storeReads, consistency: 'local' })
     core.release(name)
     await untilShown(core, version, timeoutClock(core.clock).now() + writeTimeoutMs)
   }
@@ -100,23 +100,27 @@ export class ReplacingImport {
     return space
   }
 
-  /** Returns false if one commit cannot do it. */
-  private async commitAtOnce(): Promise<boolean> {
+  /**
+   * Returns false if one commit cannot do it.
+   * @param which It writes all rows, so that a merge takes each for an edit. But a witness counts
+   *   both values of a row at first, so a full room can take only those that change.
+   */
+  private async commitAtOnce(which: 'all' | 'changing' = 'all'): Promise<boolean> {
     const { held } = this
     const { core, whole, space } = this.importing
     if (held === undefined || this.spaces.size > 1 || (await this.otherSpaces()).length > 0) return false
-    const { name, version } = await core.snapshot(readDefaults)
+    const { name, version } = await core.snapshot(storeReads)
     core.release(name)
     const former = await rowsIn(core, replacedRanges, batchOpsMax)
     const { catalog } = this.spaceOf(space)
-    const stored = onlyOf(await core.getMany([catalogRow], readDefaults))
+    const stored = onlyOf(await core.getMany([catalogRow], storeReads))
     // Watchers read a commit with one catalog. Another one may give its numbers other meanings.
     if (stored && !isStored(catalog, stored)) return false
     const rows = [catalog, ...(await withoutOlderBlocks(core, held))]
     const kept = new Set(rows.map(({ key }) => keyText(key)))
     const ops = [
       catalog,
-      ...(await this.changing(rows.slice(1))),
+      ...(which === 'all' ? rows.slice(1) : await this.changing(rows.slice(1))),
       ...former.filter(({ key }) => !kept.has(keyText(key))).map(deletionOf),
     ]
     if (!fitOneCommit(ops)) return false
@@ -136,15 +140,14 @@ export class ReplacingImport {
     // Staging needs no pause of other writers, and less space for deletions.
     const unlessRefused = (error: unknown) =>
       isHarmonyError(error) && !error.maybeCommitted && ['CONFLICT', 'QUOTA', 'TOO_LARGE'].includes(error.code)
-        ? false
+        ? error.code
         : Promise.reject(error)
-    return patiently(core.clock, () => core.write(request).then(() => true, unlessRefused))
+    const refusal = await patiently(core.clock, () => core.write(request).then(() => undefined, unlessRefused))
+    return refusal === 'QUOTA' && which === 'all' ? this.commitAtOnce('changing') : refusal === undefined
   }
 
-  /** A witness counts both values of a row at first. So a full room can take its own backup. */
   private async changing(rows: readonly CoreOp[]): Promise<readonly CoreOp[]> {
     const { core } = this.importing
-    if (core.statusSnapshot().cluster.witness === undefined) return rows
     const stored = new EntryReader(
       await core.getMany(
         rows.map(({ key }) => key),

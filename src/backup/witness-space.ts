@@ -3,7 +3,7 @@
 import { HarmonyError } from '../base/errors.ts'
 import { replacedRanges } from '../core-ports/backup-rows.ts'
 import { EntryReader } from '../core-ports/entries.ts'
-import { readDefaults } from '../core-ports/options.ts'
+import { readDefaults, storeReads } from '../core-ports/options.ts'
 import type { Data, Witnessing } from '../core-ports/ports.ts'
 import { partRows } from '../core-ports/replacement/rows.ts'
 import { rowOverheadBytes } from './check.ts'
@@ -17,7 +17,7 @@ export async function assertWitnessSpace(core: Data & Witnessing, peakBytes: num
   if (core.statusSnapshot().cluster.witness === undefined) return
   const needed = peakBytes + marginOf(peakBytes)
   // This read waits until the device has heard from the witness.
-  const { name } = await core.snapshot(readDefaults)
+  const { name } = await core.snapshot(storeReads)
   try {
     let space = await core.witnessFreeBytes?.()
     if (space === undefined || needed <= space) return

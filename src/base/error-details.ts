@@ -17,6 +17,8 @@ export interface Details {
   readonly level?: number | undefined
   /** The state of a replica differs from that of its leader. */
   readonly isDiverged?: boolean | undefined
+  /** The peer has no whole state to read, and gets one only while it can write. */
+  readonly awaitsData?: boolean | undefined
 }
 
 const property = '@harmonydb/details'

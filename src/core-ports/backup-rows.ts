@@ -6,6 +6,7 @@
  * reserved.
  */
 import { type ByteRange, equalBytes, isInRange } from '../base/bytes.ts'
+import { withDetails } from '../base/error-details.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { collectionsTag as tag } from './encoding/range.ts'
 import type { EntryReader } from './entries.ts'
@@ -21,6 +22,9 @@ export const dataRanges: readonly ByteRange[] = [keysAndCatalog, documents]
 
 /** What an import replaces. Timers are about the data that they were scheduled with. */
 export const replacedRanges: readonly ByteRange[] = [scheduledRows, receiptRows, ...dataRanges]
+
+export const isReplaced = (key: Uint8Array): boolean =>
+  key[0]! < tag ? key[0]! >= keysAndCatalog.from![0]! : replacedRanges.some(range => isInRange(key, range))
 
 export const savedRanges: readonly ByteRange[] = [keysAndCatalog, blocks, scheduledRows, documents]
 
@@ -49,15 +53,20 @@ const replacingFormat = 2
 export const replacingMark: CoreOp = { type: 'put', key: importRow, value: Uint8Array.of(replacingFormat) }
 export const importRange: ByteRange = { from: importRow, to: Uint8Array.of(tag, 0, 0x0f, 0) }
 
+export const isReplacingValue = (bytes: Uint8Array, from: number): boolean => bytes[from] === replacingFormat
+
 export const isReplacingMark = (op: CoreOp): boolean =>
-  op.type === 'put' && op.value[0] === replacingFormat && equalBytes(op.key, importRow)
+  op.type === 'put' && isReplacingValue(op.value, 0) && equalBytes(op.key, importRow)
 
 /** @param row At the entry of `importRow`. */
 export const isReplacingAt = (row: EntryReader | undefined): boolean =>
-  row?.present === true && row.bytes[row.valueFrom] === replacingFormat
+  row?.present === true && isReplacingValue(row.bytes, row.valueFrom)
 
 export const underReplacement = (): HarmonyError =>
-  new HarmonyError('TIMEOUT', 'an import is replacing the data, and ends once the database can write; retry later')
+  withDetails(
+    new HarmonyError('TIMEOUT', 'an import is replacing the data, and ends once the database can write; retry later'),
+    { awaitsData: true },
+  )
 
 /** The head of a member's replica (`sync/replica/replica-layout.ts`). */
 export const replicaRow = Uint8Array.of(0x70)

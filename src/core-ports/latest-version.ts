@@ -6,7 +6,7 @@ import type { CoreReadOptions, Data } from './ports.ts'
 const newest: CoreReadOptions = { ...readDefaults, timeoutMs: 5000, isWhole: true }
 
 export async function latestVersion(core: Pick<Data, 'snapshot' | 'release'>, read = newest): Promise<number> {
-  const { name, version } = await core.snapshot(read)
+  const { name, version } = await core.snapshot({ ...read, isOfStore: true })
   core.release(name)
   return parseVersion(version) ?? 0
 }

@@ -6,7 +6,6 @@
  */
 
 import { hexDecode } from '../base/hex.ts'
-import { timestamp } from '../base/ids.ts'
 import { encodeValue } from './encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from './entries.ts'
 import { nextRow } from './own-row.ts'
@@ -19,12 +18,6 @@ export interface Watermark {
   /** The offset of the last batch for which the deletions were repeated early. */
   readonly sweptFor: number
 }
-
-/**
- * The version of a former state (STAGE7) and of its rows. No room writes a row that early, so no
- * condition and no cache takes a former row for one of the room.
- */
-export const formerAt = timestamp(1)
 
 export const watermarkRow = (id: string): Uint8Array => Uint8Array.of(0x60, 0, 0x0a, ...hexDecode(id)!)
 

@@ -104,7 +104,11 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
     isUrgent: ({ continuation }) => continuation !== undefined,
     ...withOwnEntries,
   },
-  snapshot: { ifHolderEnds: 'repeat', limitAt: 0, answer: ({ name, version }) => ({ name, version }) },
+  snapshot: {
+    ifHolderEnds: 'repeat',
+    limitAt: 0,
+    answer: ({ name, version, isDetached }) => (isDetached ? { name, version, isDetached } : { name, version }),
+  },
   release: { ifHolderEnds: 'drop', isOneWay: true },
   at: { ifHolderEnds: 'repeat', limitAt: 1 },
   history: { ifHolderEnds: 'repeat', limitAt: 0, ...withOwnEntries },
@@ -161,7 +165,7 @@ export const peerMethods: MethodTable<PeerMethod> = {
   moment: {
     ifHolderEnds: 'repeat',
     limitAt: 1,
-    pack: (spaces, timeoutMs) => [spaces?.map(name => name.slice()), timeoutMs],
+    pack: (spaces, ...rest) => [spaces?.map(name => name.slice()), ...rest],
   },
   spaceId: { ifHolderEnds: 'repeat', limitAt: 1, pack: (name, timeoutMs) => [name.slice(), timeoutMs] },
   dropSpace: { ifHolderEnds: 'repeat', mayCommit: true, limitAt: 1, pack: (name, ...rest) => [name.slice(), ...rest] },

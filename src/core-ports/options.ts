@@ -154,6 +154,9 @@ export function idempotencyKeyOf({ idempotencyKey }: WriteOptions): string | und
 /** Used if the caller gives no options. */
 export const readDefaults = readOptions({})
 
+/** For internal work, which goes on amid an import. */
+export const storeReads: CoreReadOptions = { ...readDefaults, isOfStore: true }
+
 export function shownKey(parts: readonly KeyPart[]): string {
   return `[${parts.map(part => (part instanceof Uint8Array ? `${part.length} bytes` : shown(part))).join(', ')}]`
 }

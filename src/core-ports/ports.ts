@@ -30,7 +30,10 @@ import type { PackedEntries } from './entries.ts'
 import type { MergeBatch, PlacedBatch, RejectedItem } from './merge-batch.ts'
 
 export interface CoreReadOptions {
-  /** It is for live results, which wait for the limits of a host. */
+  /**
+   * It is for live results. They wait for the limits of a host. A peer without a whole state
+   * refuses them at once.
+   */
   readonly isLive?: boolean
   readonly consistency: Exclude<Consistency, 'session'>
   readonly maxStalenessMs: number
@@ -42,7 +45,10 @@ export interface CoreReadOptions {
    * spaces that are not decided.
    */
   readonly isWhole?: boolean
-  /** A local read that must not see the state from before a merge (STAGE7). */
+  /**
+   * For internal work: reads the store as it is, also amid an import (WHOLE3), and never the state
+   * from before a merge (STAGE7).
+   */
   readonly isOfStore?: boolean
   /** For `ReadFallback.read`. Cores ignore it. */
   readonly mayFallBack?: boolean | undefined
@@ -53,6 +59,8 @@ export interface CoreSnapshot {
   readonly name: string
   /** Version of the newest commit in it. */
   readonly version: string
+  /** No commits lead to it, and no write shows in it. A watch from its version ends in `resync`. */
+  readonly isDetached?: boolean | undefined
   /** For a guest's live result: whether a read has taken rows for absent that are not known. */
   readonly isPartial?: (() => boolean) | undefined
 }
@@ -198,7 +206,10 @@ interface Watched {
 }
 
 export interface CoreWatch extends Watched {
-  /** It is for live results, which wait for the limits of a host. */
+  /**
+   * It is for live results. They wait for the limits of a host, and get `resync` where the state
+   * stops being whole.
+   */
   readonly isLive?: boolean
   /** It goes on with a `resync` if another peer replaces this one. Otherwise it fails then. */
   readonly isLasting?: boolean
@@ -528,8 +539,13 @@ export interface CrossSpace {
   /**
    * Takes snapshots of the database itself and of these spaces, or of all spaces, at one moment.
    * Writes wait for it.
+   * @param isOfStore As in `CoreReadOptions`.
    */
-  moment(spaces: readonly Uint8Array[] | undefined, timeoutMs: number): Promise<readonly SpaceState[]>
+  moment(
+    spaces: readonly Uint8Array[] | undefined,
+    timeoutMs: number,
+    isOfStore?: boolean,
+  ): Promise<readonly SpaceState[]>
 }
 
 /** How a peer enters and leaves a room. */

@@ -30,7 +30,7 @@ export async function takeStates(
     if (names.length === 0) return taken
     const member = asPeer<Spaces & CrossSpace>(whole, 'export data')
     if (read.consistency === 'linearizable') {
-      const states = await member.moment(undefined, read.timeoutMs)
+      const states = await member.moment(undefined, read.timeoutMs, read.isOfStore)
       releaseStates(taken)
       return states.map(({ space, state }) =>
         space === undefined

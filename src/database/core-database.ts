@@ -20,8 +20,9 @@ import type {
 import { deletionError } from '../base/deleted.ts'
 import { databaseClosed, type HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
+import { catalogRow } from '../core-ports/backup-rows.ts'
 import { callNames, optionsOf } from '../core-ports/option-names.ts'
-import { invalid, signalOf, timeoutOf } from '../core-ports/options.ts'
+import { invalid, readDefaults, signalOf, timeoutOf } from '../core-ports/options.ts'
 import { asPeer, isPeer } from '../core-ports/peers-only.ts'
 import type { Backend, Joining, Maintenance, Spaces } from '../core-ports/ports.ts'
 import { quorumLoss } from '../core-ports/quorum-loss.ts'
@@ -204,7 +205,14 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     this.assertOpen()
     const given = optionsOf(options, callNames)
     const signal = signalOf(given)
-    const names = await unlessAborted(asPeer<Spaces>(this.core, 'list spaces').spaces(timeoutOf(given)), signal, false)
+    const timeoutMs = timeoutOf(given)
+    const peer = asPeer<Spaces>(this.core, 'list spaces')
+    const list = async () => {
+      // Like any read of the data, this one waits while an import replaces them, and their spaces.
+      await this.core.getMany([catalogRow], { ...readDefaults, timeoutMs })
+      return peer.spaces(timeoutMs)
+    }
+    const names = await unlessAborted(list(), signal, false)
     return names.map(name => this.spaceOf(name))
   }
 

@@ -47,7 +47,6 @@ export interface FramedPage {
 
 /** The screen of drafts (`drafts/screen/`). Its feed never waits for a peer or a host. */
 export interface Frames {
-  readonly isOfPeer: boolean
   readonly runs: AwaitedRuns
   /** The page sets it. */
   page: FramedPage | undefined

@@ -73,7 +73,7 @@ async function noteOf({ list, rules }: TimersHost, room: AwakeRoom, names: Reado
   const { local } = room
   let wakeAtMs = Number.POSITIVE_INFINITY
   let lacksCode = false
-  await scanTimers(local, locally, (_, { name, atMs, isFailed }) => {
+  await scanTimers(local, { ...locally, isOfStore: true }, (_, { name, atMs, isFailed }) => {
     if (isFailed) return
     if (names.has(name)) wakeAtMs = Math.min(wakeAtMs, atMs)
     else lacksCode = true

@@ -5,15 +5,11 @@
  *     applies the commits up to it to the other results, and then calls all listeners in one go.
  *     Newer commits wait for their turn.
  * L6  Reads are `local`: they continue without a quorum.
- *
- * No state is shown in which an import has replaced only a part of the data (IMPORT3).
  */
 
+import { detailsOf } from '../base/error-details.ts'
 import { isHarmonyError } from '../base/errors.ts'
-import { importRange, importRow, isReplacingAt, isReplacingMark, underReplacement } from '../core-ports/backup-rows.ts'
-import { formerAt } from '../core-ports/merge-watermark.ts'
-import { inState, readOptions } from '../core-ports/options.ts'
-import { onlyOf } from '../core-ports/own-row.ts'
+import { readOptions } from '../core-ports/options.ts'
 import type { CoreSnapshot, CoreWrite } from '../core-ports/ports.ts'
 import { RangeSet } from '../core-ports/range-set.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
@@ -45,8 +41,6 @@ const patienceMs = 1000
 const local = { ...readOptions({ consistency: 'local' }), isLive: true }
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
-class HalfReplaced extends Error {}
-
 export const createLivePage = (host: LiveHost): LivePage => new Page(host)
 
 class Page implements LivePage, FramedPage {
@@ -72,8 +66,8 @@ class Page implements LivePage, FramedPage {
   private readonly unshown: Unshown
   private readonly runs: AwaitedRuns
   private readonly retries: Retries
-  /** The feed may have left out commits since the last read. */
-  private hasGap = false
+  /** As in the snapshot that was read last. */
+  private isDetached = false
   private isWorking = false
   private isReading = false
   /** The feed may watch more than needed, for example because results have gone. */
@@ -157,7 +151,7 @@ class Page implements LivePage, FramedPage {
     untilMs: number,
   ): Promise<void> | undefined {
     const at = parseVersion(version) ?? 0
-    if (this.queries.size === 0 || at <= this.shown || this.awaitsMerge) return undefined
+    if (this.queries.size === 0 || at <= this.shown) return undefined
     // While results are being read, it is not known yet what they depend on.
     const { frames } = this.host
     const isKnown = written !== undefined && !this.isReading && this.due.size === 0 && this.areWhole
@@ -180,7 +174,7 @@ class Page implements LivePage, FramedPage {
   }
 
   private isReported(key: Uint8Array): boolean {
-    return this.feed.ranges.has(key) && this.host.core.mayHide?.(key) !== true
+    return !this.isDetached && this.feed.ranges.has(key) && this.host.core.mayHide?.(key) !== true
   }
 
   private async work(): Promise<void> {
@@ -195,10 +189,7 @@ class Page implements LivePage, FramedPage {
         this.feed.close()
         this.renew()
         this.unshown.release()
-        if (error instanceof HalfReplaced) {
-          await this.awaitImport()
-          continue
-        }
+        this.explain(error)
         this.writes.shown(Number.POSITIVE_INFINITY)
         const ended = this.host.ended()
         if (ended !== undefined) this.end(ended)
@@ -225,21 +216,10 @@ class Page implements LivePage, FramedPage {
     return this.timeline !== this.host.core.timeline?.()
   }
 
-  /** Results keep their values. Without a quorum, those that have none say why. */
-  private awaitImport(): Promise<void> {
-    if (this.awaitsMerge) this.writes.shown(Number.POSITIVE_INFINITY)
-    if (this.host.core.statusSnapshot().cluster.health === 'no-quorum')
-      this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(underReplacement())))
-    return this.pause()
-  }
-
-  /** The host of a member or a guest holds an import back itself. */
-  private get seesImports(): boolean {
-    return (this.host.frames?.isOfPeer ?? this.host.core.isPeer) === true
-  }
-
-  private async assertWhole({ name }: CoreSnapshot): Promise<void> {
-    if (isReplacingAt(onlyOf(await this.host.core.getMany([importRow], inState(local, name))))) throw new HalfReplaced()
+  /** Results keep their values. Without a quorum no whole state comes, so the others say why. */
+  private explain(error: unknown): void {
+    if (detailsOf(error).awaitsData && this.host.core.statusSnapshot().cluster.health === 'no-quorum')
+      this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(error)))
   }
 
   private pause(): Promise<void> {
@@ -257,7 +237,7 @@ class Page implements LivePage, FramedPage {
       try {
         return await ask()
       } catch (error) {
-        if (!isHarmonyError(error, 'TIMEOUT') || clock.now() >= endMs) throw error
+        if (!isHarmonyError(error, 'TIMEOUT') || detailsOf(error).awaitsData || clock.now() >= endMs) throw error
         await this.pause()
       }
     }
@@ -288,16 +268,13 @@ class Page implements LivePage, FramedPage {
       if (!isHarmonyError(error, 'CLOSED')) throw error
       return this.end(error)
     }
-    // No commits lead to the state from before a merge.
-    if (numberOf(state) === formerAt && this.version !== formerAt) {
+    if (state.isDetached && !this.isDetached) {
       this.feed.close()
       this.renew()
-      this.version = formerAt
     }
+    this.isDetached = state.isDetached === true
     this.isReading = true
     try {
-      if (this.seesImports && (!this.feed.isOpen || this.hasGap)) await this.assertWhole(state)
-      this.hasGap = false
       const reading = new Set<LiveQuery>()
       // A guest's result that cannot be read goes on with its rows, so it needs the commits, too.
       const first = this.host.frames === undefined ? this.read(state, reading) : true
@@ -318,11 +295,6 @@ class Page implements LivePage, FramedPage {
       this.isReading = false
       core.release(state.name)
     }
-  }
-
-  /** STAGE7. The writes of a merge must not wait for results that wait for its end. */
-  private get awaitsMerge(): boolean {
-    return this.version === formerAt && this.host.core.statusSnapshot().cluster.merge !== undefined
   }
 
   private async read(state: CoreSnapshot, reading: Set<LiveQuery>): Promise<boolean> {
@@ -364,7 +336,6 @@ class Page implements LivePage, FramedPage {
   private apply({ version, ops }: CoreBatch, except: ReadonlySet<LiveQuery>): void {
     this.version = version
     for (const op of ops) {
-      if (isReplacingMark(op)) throw new HalfReplaced()
       for (const group of this.groups) {
         for (const query of group.concerned(op)) {
           if (except.has(query) || (this.due.has(query) && this.host.frames?.results === undefined)) continue
@@ -379,7 +350,6 @@ class Page implements LivePage, FramedPage {
 
   /** Changes may be missing: everything has to be read again. */
   private renew(): void {
-    this.hasGap = true
     this.queue = []
     if (this.host.frames !== undefined) {
       // The screen has forgotten the ranges, and the version may be one of another history.
@@ -393,7 +363,7 @@ class Page implements LivePage, FramedPage {
 
   private get ranges(): RangeSet {
     const whole = [...this.queries.values()].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
-    return new RangeSet(whole.flatMap(query => query.ranges.ranges).concat(this.seesImports ? [importRange] : []))
+    return new RangeSet(whole.flatMap(query => query.ranges.ranges))
   }
 
   /** Continues after what the results have taken in, with the ranges that they need now. */
@@ -422,7 +392,7 @@ class Page implements LivePage, FramedPage {
     const hasRetired = !results?.isAnyShownLoading && this.host.core.overlay?.retire()
     this.tell(shown.map(({ result }) => result))
     if (hasRetired) this.tellViews()
-    this.writes.shown(this.awaitsMerge ? Number.POSITIVE_INFINITY : this.version)
+    this.writes.shown(this.version)
   }
 
   private tellViews(): void {

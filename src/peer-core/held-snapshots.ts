@@ -47,6 +47,10 @@ export interface HeldState {
   /** Snapshots and transactions that use it. */
   users: number
   usedMs: number
+  /** It is known to have whole data (WHOLE1). */
+  isChecked: boolean
+  /** As in `CoreSnapshot`. */
+  isDetached: boolean
 }
 
 export class HeldSnapshots {
@@ -92,7 +96,18 @@ export class HeldSnapshots {
     // Unique, so that a late release of an evicted snapshot cannot affect a newer one of the same
     // state.
     const name = known?.name ?? `${of}.${(++this.serial).toString(36)}`
-    const state = known ?? { name, of, version, snapshot, scans: 0, left: false, users: 0, usedMs: 0 }
+    const state = known ?? {
+      name,
+      of,
+      version,
+      snapshot,
+      scans: 0,
+      left: false,
+      users: 0,
+      usedMs: 0,
+      isChecked: false,
+      isDetached: false,
+    }
     state[by]++
     this.newest = state
     this.used(state)

@@ -60,6 +60,7 @@ import { recordRemoval } from './move/removal.ts'
 import { NamedSpace } from './named-space.ts'
 import { assertMemory, type LocalCoreOptions } from './options.ts'
 import { later, outcome } from './outcome.ts'
+import { wholeMoment } from './readable/whole-moment.ts'
 import { ReplicaGuard } from './replica-guard.ts'
 import { Room, type RoomHost } from './room.ts'
 import { underAllNames } from './room-names.ts'
@@ -284,6 +285,10 @@ export class LocalCore extends LocalSpace implements Core {
     return undefined
   }
 
+  protected spaceOf(name: Uint8Array | undefined): LocalSpace {
+    return name === undefined ? this : this.space(name)
+  }
+
   protected get clients(): Clients {
     return this.life.peer.clients
   }
@@ -310,6 +315,7 @@ export class LocalCore extends LocalSpace implements Core {
         gate,
         platform,
         statusSnapshot,
+        spaceOf: other => this.spaceOf(other),
         ...(heldBytesMin && { heldBytesMin }),
       })
       if (this.spacesByName.size >= namedMax) this.forgetIdle()
@@ -338,6 +344,10 @@ export class LocalCore extends LocalSpace implements Core {
   async dropSpace(name: Uint8Array, timeoutMs: number, timeline = this.timeline(), id?: number): Promise<void> {
     if (this.gate.isShut) return this.gate.later(timeoutMs, () => this.dropSpace(name, timeoutMs, timeline, id))
     if (clusterIn(timeline) !== this.peer.cluster) throw discarded()
+    // Only an import names the id.
+    const { readable } = this.spaceOf(name)
+    if (id === undefined && readable.holdsBackData)
+      return readable.writeLater(timeoutMs, leftMs => this.dropSpace(name, leftMs, timeline))
     const dropping = this.settle(done => this.peer.spaces.clientsOf(name).drop(timeoutMs, done, id))
     return this.inTurn(this.gate.during(dropping))
   }
@@ -369,8 +379,11 @@ export class LocalCore extends LocalSpace implements Core {
   async commitAcross(request: CoreAcross): Promise<{ readonly version: string }> {
     if (this.gate.isShut) return this.gate.later(request.timeoutMs, () => this.commitAcross(request))
     if ([request.home, ...request.others].some(part => this.isDiscarded(part))) throw discarded()
+    const commit = ([home, ...others]: readonly CorePart[]) =>
+      this.inTurn(this.gate.during(commitAcrossIn(this.peer.spaces, { ...request, home: home!, others })))
+    const again = (timeoutMs: number) => this.commitAcross({ ...request, timeoutMs })
     try {
-      return await this.inTurn(this.gate.during(commitAcrossIn(this.peer.spaces, request)))
+      return await this.whenWhole([request.home, ...request.others], request.timeoutMs, commit, again)
     } finally {
       // Other threads must not read a state that lacks the commit, once its caller knows of it.
       this.showState()
@@ -382,15 +395,20 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(areCurrentIn(this.peer.spaces, parts, timeoutMs))
   }
 
-  moment(names: readonly Uint8Array[] | undefined, timeoutMs: number): Promise<readonly SpaceState[]> {
-    const of = (name: Uint8Array | undefined): LocalSpace => (name === undefined ? this : this.space(name))
+  async moment(
+    names: readonly Uint8Array[] | undefined,
+    timeoutMs: number,
+    isOfStore = false,
+  ): Promise<readonly SpaceState[]> {
+    const of = (name: Uint8Array | undefined): LocalSpace => this.spaceOf(name)
     const host: MomentHost = {
       clock: this.clock,
       spaces: this.peer.spaces,
       snapshot: (space, limitMs) => of(space).calmSnapshot(limitMs),
       release: (space, snapshot) => of(space).release(snapshot),
     }
-    return this.inTurn(takeMoment(host, names, timeoutMs))
+    const states = await this.inTurn(takeMoment(host, names, timeoutMs))
+    return isOfStore ? states : wholeMoment(states, of, timeoutMs, leftMs => this.moment(names, leftMs))
   }
 
   override watch(request: CoreWatch): Promise<Cursor> {

@@ -1,7 +1,8 @@
 /**
  * The data of one space on the peer in this realm: turns the callbacks of the peer's clients into
  * promises, and reads scans in pages from one snapshot. `held-snapshots.ts` bounds how long and how
- * many snapshots are retained.
+ * many snapshots are retained. `readable/` holds calls back while the state is not whole: here, a
+ * read of such a state gives undefined.
  */
 
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
@@ -12,9 +13,9 @@ import type { Life } from '../cluster/life/driver.ts'
 import type { Peer } from '../cluster/peer.ts'
 import type { ReadLevel } from '../cluster/peer-types.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import { importRow, isReplaced } from '../core-ports/backup-rows.ts'
 import { clusterIn, conflict, historyOf } from '../core-ports/conflicts.ts'
 import { EntryPacker, type PackedEntries } from '../core-ports/entries.ts'
-import { formerAt } from '../core-ports/merge-watermark.ts'
 import { readDefaults } from '../core-ports/options.ts'
 import type {
   CoreContext,
@@ -22,6 +23,7 @@ import type {
   CoreHistory,
   CoreLock,
   CorePage,
+  CorePart,
   CorePrepare,
   CorePrepared,
   CoreReadOptions,
@@ -50,6 +52,9 @@ import { outcome, readFrom } from './outcome.ts'
 import { entriesOf, type Page, pageOf } from './page-read.ts'
 import { isPast, PastReads } from './past-reads.ts'
 import { type ReadThreads, ReadThreadsUse } from './read-threads.ts'
+import { type Changes, isStepOfImport, scansData } from './readable/app-calls.ts'
+import { ReadableState } from './readable/readable-state.ts'
+import { isWholeView } from './readable/whole-view.ts'
 import type { Turns } from './turns.ts'
 import { Watches } from './watches.ts'
 import type { WriteGate } from './write-gate.ts'
@@ -62,6 +67,9 @@ const threadKeysMin = 200
 const threadEntriesMin = 200
 /** A write takes some ten times as long as reading an entry, and one across spaces far longer. */
 const writeWeight = 16
+const busy: NamedAnswer = { unexecuted: 'busy' }
+
+type IfWhole<T> = T | undefined | Promise<T | undefined>
 
 export abstract class LocalSpace implements SpaceCore {
   readonly context: CoreContext = {}
@@ -79,6 +87,12 @@ export abstract class LocalSpace implements SpaceCore {
     inTurn: answer => this.inTurn(answer),
     isStaging: () => this.staging.former(this.spaceName, 'read') !== undefined,
   })
+  readonly readable: ReadableState = new ReadableState({
+    clients: () => this.clients,
+    clock: () => this.clock,
+    timeline: () => this.timeline(),
+    home: () => (this.spaceName === undefined ? undefined : this.spaceOf(undefined).readable),
+  })
   protected readThreads: ReadThreads | undefined
   private readonly threadsUse = new ReadThreadsUse()
   private readonly past = new PastReads(() => this.clients)
@@ -89,7 +103,8 @@ export abstract class LocalSpace implements SpaceCore {
   private former: FormerState | undefined
   private sought: Uint8Array = noKey
   /** Made once, because a function for each `find` would cost as much as encoding its key. */
-  private readonly findSought = (view: View): Row | null => {
+  private readonly findSought = (view: View): Row | null | undefined => {
+    if (!this.readable.isWhole(view)) return undefined
     const row = view.find(this.sought)
     if (row === undefined) return null
     checkStored(row.value, row.valueFrom, row.valueTo)
@@ -115,6 +130,9 @@ export abstract class LocalSpace implements SpaceCore {
   /** The encoded name; undefined for the database itself. */
   protected abstract get spaceName(): Uint8Array | undefined
 
+  /** @param name As `spaceName`. */
+  protected abstract spaceOf(name: Uint8Array | undefined): LocalSpace
+
   abstract statusSnapshot(): StatusSnapshot
 
   timeline(): string {
@@ -131,6 +149,7 @@ export abstract class LocalSpace implements SpaceCore {
   restart(): void {
     this.snapshots.close()
     this.watches.clear()
+    this.readable.forget()
   }
 
   get clock(): Platform['clock'] {
@@ -143,35 +162,55 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   private getManyNow(keys: readonly Uint8Array[], options: CoreReadOptions): PackedEntries | Promise<PackedEntries> {
-    const { readThreads } = this
     const name = options.snapshot
     if (name !== undefined) {
       if (isPast(name)) return this.past.getMany(name, keys, options.timeoutMs)
       return this.readingHere(options, () => readFrom(this.snapshots.use(name).snapshot, entriesOf(this.packer, keys)))
     }
+    const read = this.readKeys(keys, options)
+    if (read instanceof Promise) return read.then(entries => entries ?? this.getManyLater(keys, options))
+    return read ?? this.getManyLater(keys, options)
+  }
+
+  private getManyLater(keys: readonly Uint8Array[], options: CoreReadOptions): Promise<PackedEntries> {
+    return this.readable.readLater(options, left => this.getManyNow(keys, left))
+  }
+
+  private readKeys(keys: readonly Uint8Array[], options: CoreReadOptions): IfWhole<PackedEntries> {
+    const { readThreads } = this
+    const entries = entriesOf(this.packer, keys)
+    const isInternal = options.isOfStore === true || !keys.some(isReplaced)
     const former = this.formerFor(options, 'read')
-    if (former !== undefined) return readFrom(former, entriesOf(this.packer, keys))
+    if (former !== undefined)
+      return readFrom(former, view => (isInternal || isWholeView(view) ? entries(view) : undefined))
+    if (isInternal) return this.read(options, entries)
     if (readThreads !== undefined && keys.length >= threadKeysMin && this.threadsUse.worthwhile()) {
       return this.getManyOnThread(readThreads, keys, options)
     }
-    return this.read(options, entriesOf(this.packer, keys))
+    return this.read(options, this.ifWhole(entries))
+  }
+
+  private ifWhole<T>(operation: (view: View) => T): (view: View) => T | undefined {
+    return view => (this.readable.isWhole(view) ? operation(view) : undefined)
   }
 
   private async getManyOnThread(
     threads: ReadThreads,
     keys: readonly Uint8Array[],
     options: CoreReadOptions,
-  ): Promise<PackedEntries> {
+  ): Promise<PackedEntries | undefined> {
     // Waits until this peer may answer and no update is in progress. The threads then read this
     // state or a newer one.
     const applied = await this.read(options, () => this.life.store.engine.applied)
     const { calm } = this.clients
-    const entries = calm === undefined ? undefined : await threads.getMany(keys, applied)
+    const entries = calm === undefined ? undefined : await threads.getMany([importRow, ...keys], applied)
     if (calm !== undefined) this.threadsUse.record(entries !== undefined)
     // A transaction across spaces may have taken effect before it did so in the state that was
     // read.
-    if (entries !== undefined && calm === this.clients.calm) return entries
-    return this.read(options, entriesOf(this.packer, keys))
+    const isCurrent = entries !== undefined && calm === this.clients.calm
+    return (
+      (isCurrent ? afterAbsent(entries) : undefined) ?? this.read(options, this.ifWhole(entriesOf(this.packer, keys)))
+    )
   }
 
   find(key: Uint8Array, options: CoreReadOptions): Row | null | undefined {
@@ -181,11 +220,12 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   peek(key: Uint8Array): PackedEntries | undefined {
-    return this.inMemory(entriesOf(this.packer, [key]))
+    const entry = entriesOf(this.packer, [key])
+    return this.inMemory(isReplaced(key) ? this.ifWhole(entry) : entry)
   }
 
   peekPage(range: PeekedRange): Page | undefined {
-    return this.inMemory(pageOf(this.packer, range))
+    return this.inMemory(this.ifWhole(pageOf(this.packer, range)))
   }
 
   /** Undefined if the read has to wait, also for the disk. */
@@ -201,8 +241,43 @@ export abstract class LocalSpace implements SpaceCore {
     return after(pause, async () => this.reading(options, this.takeForUsers))
   }
 
-  private readonly takeForUsers = (options: CoreReadOptions): HeldState | Promise<HeldState> =>
-    this.takeSnapshot(options, 'users', options.isWhole ? everything : undefined)
+  private readonly takeForUsers = (options: CoreReadOptions): HeldState | Promise<HeldState> => {
+    const taken = this.takeSnapshot(options, 'users', options.isWhole ? everything : undefined)
+    if (options.isOfStore === true) return taken
+    const whole = this.keptIfWhole(taken, 'users')
+    if (whole instanceof Promise) return whole.then(state => state ?? this.snapshotLater(options))
+    return whole ?? this.snapshotLater(options)
+  }
+
+  private snapshotLater(options: CoreReadOptions): Promise<HeldState> {
+    return this.readable.readLater(options, this.takeForUsers)
+  }
+
+  /** Releases a snapshot that does not have whole data. */
+  private keptIfWhole(taken: HeldState | Promise<HeldState>, by: 'scans' | 'users'): IfWhole<HeldState> {
+    if (taken instanceof Promise) return taken.then(state => this.keptIfWhole(state, by))
+    if (taken.isChecked && !this.readable.isHomeMarked) return taken
+    const end = (isWhole: boolean): HeldState | undefined => {
+      taken.isChecked = isWhole && (taken.isDetached || !this.readable.isHomeMarked)
+      return taken.isChecked ? taken : void this.snapshots.release(taken, by)
+    }
+    const failed = (error: unknown): undefined => {
+      end(false)
+      // A transaction across spaces has set or removed the mark meanwhile.
+      if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) throw error
+    }
+    try {
+      const isWhole = readFrom(taken.snapshot, isWholeView)
+      return isWhole instanceof Promise ? isWhole.then(end, failed) : end(isWhole)
+    } catch (error) {
+      return failed(error)
+    }
+  }
+
+  /** For a snapshot that the caller holds. */
+  async isWholeIn(snapshot: string): Promise<boolean> {
+    return readFrom(this.snapshots.use(snapshot).snapshot, isWholeView)
+  }
 
   /** The newest state, once no transaction across spaces is undecided here. */
   async calmSnapshot(timeoutMs: number): Promise<CoreSnapshot> {
@@ -238,16 +313,21 @@ export abstract class LocalSpace implements SpaceCore {
       )
     }
     // A query's only page needs no snapshot if it is read in one step. Threads take no such pages.
-    const read =
-      request.once && request.with !== undefined ? this.peekAt(request, pageOf(this.packer, request)) : undefined
-    return read === undefined ? this.reading(request, this.startScan) : pageIn('', read.value)
+    const isOnlyPage = request.once && request.with !== undefined
+    const page = isOnlyPage ? this.peekAt(request, this.ifWhole(pageOf(this.packer, request)))?.value : undefined
+    return page === undefined ? this.reading(request, this.startScan) : pageIn('', page)
   }
 
   private readonly startScan = (request: CoreScan): CorePage | Promise<CorePage> => {
     const taken = this.takeSnapshot(request, 'scans', { from: request.from, to: request.to })
-    return taken instanceof Promise
-      ? taken.then(state => this.scanState(state, request))
-      : this.scanState(taken, request)
+    const whole = request.isOfStore === true || !scansData(request) ? taken : this.keptIfWhole(taken, 'scans')
+    return whole instanceof Promise
+      ? whole.then(state => this.firstPage(state, request))
+      : this.firstPage(whole, request)
+  }
+
+  private firstPage(state: HeldState | undefined, request: CoreScan): CorePage | Promise<CorePage> {
+    return state === undefined ? this.readable.readLater(request, this.startScan) : this.scanState(state, request)
   }
 
   private scanState(state: HeldState, request: CoreScan): CorePage | Promise<CorePage> {
@@ -288,7 +368,35 @@ export abstract class LocalSpace implements SpaceCore {
   write(request: CoreWrite): Promise<CoreWritten> {
     if (this.gate.isShut) return this.gate.later(request.timeoutMs, () => this.write(request))
     if (this.isDiscarded(request)) return Promise.reject(discarded())
-    return this.inTurn(settled(this.gate.through(this.clients), requestOf(request), request.timeoutMs))
+    if (this.readable.holdsBack(request)) return this.writeLater(request, request.timeoutMs)
+    const checks = this.readable.checksOf(request)
+    const again = checks === request.checks ? undefined : this.inTime(request, ms => this.writeLater(request, ms))
+    const write = requestOf(request, checks)
+    return this.inTurn(settled(this.gate.through(this.clients), write, request.timeoutMs, undefined, again))
+  }
+
+  private writeLater(request: CoreWrite, leftMs: number): Promise<CoreWritten> {
+    return this.readable.writeLater(leftMs, timeoutMs => this.write({ ...request, timeoutMs }))
+  }
+
+  /** Returns a function that passes what is then left of the write's time. */
+  private inTime<T>({ timeoutMs }: CoreWrite, call: (leftMs: number) => T): () => T {
+    const untilMs = this.clock.now() + timeoutMs
+    return () => call(untilMs - this.clock.now())
+  }
+
+  /** WHOLE2 for the parts of a transaction. `call` gets them with their conditions. */
+  protected whenWhole<P extends Changes & Pick<CorePart, 'space'>, T>(
+    parts: readonly P[],
+    timeoutMs: number,
+    call: (parts: readonly P[]) => Promise<T>,
+    again: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    if (parts.some(isStepOfImport)) return call(parts)
+    const stateOf = ({ space }: P): ReadableState => this.spaceOf(space).readable
+    const held = parts.find(part => stateOf(part).holdsBack(part))
+    if (held !== undefined) return stateOf(held).writeLater(timeoutMs, again)
+    return call(parts.map(part => ({ ...part, checks: stateOf(part).checksOf(part) })))
   }
 
   async openSession(timeoutMs: number): Promise<string> {
@@ -301,11 +409,15 @@ export abstract class LocalSpace implements SpaceCore {
   writeNamed(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer> {
     if (this.gate.isShut) return this.gate.later(write.timeoutMs, () => this.writeNamed(write, name, as))
     if (this.isDiscarded(write)) return Promise.reject(name.isRepeated ? sessionGoneError() : discarded())
+    // It is sent even if its condition cannot hold, because later serials must not overtake it.
+    const checks = this.readable.checksOf(write)
     const request =
       as?.id === undefined
-        ? requestOf(write, name)
-        : { ...preparationOf(write, { id: as.id, holdMs: as.holdMs }), name }
-    return this.inTurn(settledNamed(this.gate.through(this.clients), request, write.timeoutMs, as?.id))
+        ? requestOf(write, checks, name)
+        : { ...preparationOf({ ...write, checks }, { id: as.id, holdMs: as.holdMs }), name }
+    const mayHaveCheck = checks !== write.checks || name.isRepeated
+    const again = mayHaveCheck ? this.inTime(write, ms => this.readable.writeLater(ms, () => busy)) : undefined
+    return this.inTurn(settledNamed(this.gate.through(this.clients), request, write.timeoutMs, as?.id, again))
   }
 
   /** Work begins at once, in the order of the calls. Only the answer may wait for a turn. */
@@ -319,8 +431,14 @@ export abstract class LocalSpace implements SpaceCore {
     if ([write, ...(others ?? [])].some(part => this.isDiscarded(part))) return Promise.reject(discarded())
     const { random } = this.platform
     const as = { id: id ?? randomId(random), holdMs }
-    if (others === undefined) return this.inTurn(prepareIn(this.gate.through(this.clients), write, as))
-    return this.inTurn(this.gate.during(prepareAcrossIn(this.held, write, others, as, randomId(random))))
+    const prepare = ([home, ...parts]: readonly CorePart[]): Promise<{ readonly id: string }> => {
+      const own = { ...write, checks: home!.checks }
+      if (others === undefined) return this.inTurn(prepareIn(this.gate.through(this.clients), own, as))
+      return this.inTurn(this.gate.during(prepareAcrossIn(this.held, own, parts, as, randomId(random))))
+    }
+    const parts = [{ ...write, ranges: write.ranges ?? noRanges, space: this.spaceName }, ...(others ?? [])]
+    const again = (timeoutMs: number) => this.prepare({ ...write, timeoutMs }, { ...as, others })
+    return this.whenWhole(parts, write.timeoutMs, prepare, again)
   }
 
   decide(request: CoreDecide): Promise<{ readonly version: string }> {
@@ -453,7 +571,9 @@ export abstract class LocalSpace implements SpaceCore {
     const former = this.formerFor(options, by === 'users' ? 'snapshot' : 'read')
     if (former !== undefined) {
       this.former = former
-      return this.snapshots.take(`former.${randomId(this.platform.random)}`, former, versionOf(formerAt), by)
+      const state = this.snapshots.take(`former.${randomId(this.platform.random)}`, former, former.version, by)
+      state.isDetached = true
+      return state
     }
     // Concurrent readers share one snapshot. While a transaction across spaces is undecided, it may
     // have taken effect since that was taken.
@@ -497,11 +617,16 @@ export abstract class LocalSpace implements SpaceCore {
   }
 }
 
+/** The other entries, if the first one is absent. That takes one byte, a zero. */
+const afterAbsent = ({ count, bytes }: PackedEntries): PackedEntries | undefined =>
+  bytes[0] === 0 ? { count: count - 1, bytes: bytes.subarray(1) } : undefined
+
 const pageIn = (snapshot: string, { entries, done, count, last }: Page): CorePage =>
   last === undefined && count === undefined ? { entries, snapshot, done } : { entries, snapshot, done, count, last }
 
 const requestOf = (
-  { ops, additions, checks, ranges = noRanges, idempotencyKey, lineage: timeline }: CoreWrite,
+  { ops, additions, ranges = noRanges, idempotencyKey, lineage: timeline }: CoreWrite,
+  checks: CoreWrite['checks'],
   name?: WriteName,
 ): WriteRequest => ({
   ops,

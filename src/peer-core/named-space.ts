@@ -18,6 +18,7 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
   readonly turns: Turns
   readonly gate: WriteGate
   readonly statusSnapshot: () => StatusSnapshot
+  readonly spaceOf: (name: Uint8Array | undefined) => LocalSpace
 }
 
 export class NamedSpace extends LocalSpace {
@@ -35,6 +36,10 @@ export class NamedSpace extends LocalSpace {
 
   protected get spaceName(): Uint8Array {
     return this.options.name
+  }
+
+  protected spaceOf(name: Uint8Array | undefined): LocalSpace {
+    return this.options.spaceOf(name)
   }
 
   protected get clients(): DataClients {

@@ -5,8 +5,8 @@ import type { Watching } from '../cluster/clients/clients.ts'
 import type { Life } from '../cluster/life/driver.ts'
 import { type MergedSource, MergedWatch } from '../cluster/spaces/merged-watch.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
+import { importRange } from '../core-ports/backup-rows.ts'
 import { watchEnded } from '../core-ports/cursor.ts'
-import { formerAt } from '../core-ports/merge-watermark.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import type { CoreWatch, Cursor } from '../core-ports/ports.ts'
 import { packBatches } from '../core-ports/watch-batches.ts'
@@ -15,6 +15,7 @@ import { parseVersion, versionOf } from '../raft-group/versioned.ts'
 import { lastingWatch } from './lasting-watch.ts'
 import type { FormerState } from './merge/former-state.ts'
 import { FormerWatch } from './merge/former-watch.ts'
+import { wholeWatch } from './readable/whole-watch.ts'
 
 export interface WatchesHost {
   life(): Life
@@ -63,13 +64,19 @@ export class Watches {
     return request.isLasting ? lastingWatch({ life: life(), isStaging, start }, request) : start(request)
   }
 
-  private async startOne({ ranges, since, timeoutMs }: CoreWatch, former?: FormerState): Promise<Cursor> {
-    if (former !== undefined && since === versionOf(formerAt)) {
-      const watching = new FormerWatch(former, done => this.host.clients().watch(ranges, undefined, timeoutMs, done))
+  private async startOne({ ranges: asked, since, timeoutMs, isLive }: CoreWatch, former?: FormerState): Promise<Cursor> {
+    const ranges = isLive ? [...asked, importRange] : asked
+    const forCaller = (watching: Watching): Watching => (isLive ? wholeWatch(watching) : watching)
+    if (former !== undefined && since === former.version) {
+      const watching = new FormerWatch(
+        former,
+        done => this.host.clients().watch(ranges, undefined, timeoutMs, done),
+        forCaller,
+      )
       return this.cursorOver(watching, since)
     }
     const { watching, version } = await startIn(this.host.clients(), { ranges, since }, timeoutMs)
-    return this.cursorOver(watching, version)
+    return this.cursorOver(forCaller(watching), version)
   }
 
   private async startMerged(

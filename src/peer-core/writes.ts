@@ -10,7 +10,7 @@ import { HarmonyError, isHarmonyError, withoutStack } from '../base/errors.ts'
 import type { Timestamp } from '../base/ids.ts'
 import type { Clients } from '../cluster/clients/clients.ts'
 import { decisionOf } from '../cluster/clients/prepared-deadlines.ts'
-import type { WriteRequest } from '../cluster/clients/writes.ts'
+import type { WriteOutcome, WriteRequest } from '../cluster/clients/writes.ts'
 import { idOf } from '../core-ports/options.ts'
 import type { CoreDecide, CorePrepared, CoreWrite, CoreWritten, NamedAnswer } from '../core-ports/ports.ts'
 import { refusalOf, tooLargeToPrepare } from '../core-ports/refusals.ts'
@@ -22,18 +22,23 @@ import { versionOf } from '../raft-group/versioned.ts'
 
 type Way = Pick<Clients, 'write' | 'prepared'>
 
-/** @param id Id of the transaction that is prepared or decided. */
+/**
+ * @param id Id of the transaction that is prepared or decided.
+ * @param again Takes over if the first condition has failed.
+ */
 export function settled(
   clients: Pick<Clients, 'write'>,
   request: WriteRequest,
   timeoutMs: number,
   id?: string,
+  again?: () => Promise<CoreWritten>,
 ): Promise<CoreWritten> {
   return new Promise((resolve, reject) => {
     clients.write(request, timeoutMs, result => {
       if ('error' in result) return reject(result.error)
       const { outcome } = result
       if (outcome.type === 'committed') resolve(written(request, outcome.at, result.sum))
+      else if (again !== undefined && failsAtFirst(outcome)) resolve(again())
       else reject(withoutStack(() => refusalOf(outcome, request.checks, id)))
     })
   })
@@ -45,6 +50,7 @@ export function settledNamed(
   request: WriteRequest,
   timeoutMs: number,
   id?: string,
+  again?: () => Promise<NamedAnswer>,
 ): Promise<NamedAnswer> {
   return new Promise((resolve, reject) => {
     clients.write(request, timeoutMs, result => {
@@ -53,12 +59,15 @@ export function settledNamed(
       const { outcome } = result
       const { type } = outcome
       if (type === 'committed') resolve(id === undefined ? written(request, outcome.at, result.sum) : { id })
+      else if (again !== undefined && failsAtFirst(outcome)) resolve(again())
       else if (type === 'outdated') resolve({ unexecuted: 'busy' })
       else if (type === 'noSession' || (type === 'busy' && id === undefined)) resolve({ unexecuted: type })
       else reject(withoutStack(() => refusalOf(outcome, request.checks, id)))
     })
   })
 }
+
+const failsAtFirst = (outcome: WriteOutcome): boolean => outcome.type === 'conflict' && outcome.check === 0
 
 function written({ additions }: WriteRequest, at: Timestamp, value: Integer | undefined): CoreWritten {
   const version = versionOf(at)

@@ -4,6 +4,7 @@
  */
 import { EntryPacker } from '../core-ports/entries.ts'
 import { entriesOf, pageOf } from '../peer-core/page-read.ts'
+import { isWholeView } from '../peer-core/readable/whole-view.ts'
 import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import type { View } from '../storage/engine.ts'
 import { SharedTreeReader } from '../storage/threads/shared-reader.ts'
@@ -15,9 +16,16 @@ const attemptsMax = 16
 export function createPeek(pool: SharedPool): Peek {
   const reader = new SharedTreeReader(pool, { attemptsMax, maySleep: false, readyOnly: true })
   const packer = new EntryPacker()
+  /** WHOLE4: the log index of the last state that was found whole. */
+  let wholeAt = -1
   const read = <T>(operation: (view: View) => T): T | undefined => {
     const answer = reader.read(operation)
-    return answer.state === 'read' ? answer.value : undefined
+    if (answer.state !== 'read') return undefined
+    if (answer.applied === wholeAt) return answer.value
+    const checked = reader.read(view => (isWholeView(view) ? operation(view) : undefined))
+    if (checked.state !== 'read' || checked.value === undefined) return undefined
+    wholeAt = checked.applied
+    return checked.value
   }
   return { entry: key => read(entriesOf(packer, [key])), page: range => read(pageOf(packer, range)) }
 }

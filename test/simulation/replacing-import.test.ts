@@ -1,8 +1,11 @@
 /** IMPORT1 to IMPORT3: an import with `replace` is all or nothing, wherever its caller ends. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, NoNames, Transaction } from '../../src/api/types.ts'
+import { checkOf } from '../../src/core-ports/conflicts.ts'
+import { encodeKey } from '../../src/core-ports/encoding/key.ts'
+import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
 import { rowsIn } from '../../src/core-ports/replacement/replacement.ts'
 import { decodeHead, headRow, isHead, partRows } from '../../src/core-ports/replacement/rows.ts'
 import { collection } from '../../src/index.ts'
@@ -189,4 +192,142 @@ test('an abort, or a file that changes after its check, leaves the data and no s
   const changing = db.import({ stream: () => readings.shift()! } as never, replace)
   await expect(cluster.run(changing)).rejects.toMatchObject({ code: 'CORRUPT' })
   expect([await cluster.run(contents(db)), await cluster.run(staged(peer as never))]).toEqual(['3 /old', 0])
+})
+
+/** Stops an import of `withSpaces` after this step. The result lets the peers finish it. */
+async function stopAt(step: string, peers: readonly SimulatedPeer[], run: <T>(work: Promise<T>) => Promise<T>) {
+  const looks = peers.map(peer => vi.spyOn(coreOf(peer).abandonedImport, 'look').mockReturnValue())
+  expect(await run(importUntil(peers[0]!, withSpaces, one => one === step))).toBe(true)
+  return () => {
+    for (const look of looks) look.mockRestore()
+    for (const peer of peers) coreOf(peer).abandonedImport.look()
+  }
+}
+
+const callsOf = (db: App): Record<string, () => Promise<unknown>> => ({
+  get: () => db.get('new'),
+  local: () => db.get('new', { consistency: 'local' }),
+  getMany: () => db.getMany(['old', 'new']),
+  scan: async () => (await db.scan({ prefix: 'new' }).toArray()).length,
+  count: () => db.collections.notes.count(),
+  document: () => db.collections.notes.get(1),
+  snapshot: async () => (await db.snapshot()).get('new'),
+  transaction: () => db.transaction(tx => tx.get('new')),
+  export: async () => (await new Response(db.export({ format: 'jsonl' })).text()).includes('old'),
+  space: () => db.space('both').get('new'),
+  dropped: () => db.space('room').get('old'),
+  spaces: async () => (await db.spaces()).length,
+  put: () => db.put('put', 1).then(() => db.get('put')),
+  add: async () => (await db.space('file').add('new', 1)).value,
+  insert: () => db.collections.notes.put({ id: 1, tag: 'new' }).then(() => true),
+  across: () => db.transaction(async tx => [tx, tx.in(db.space('both'))].map(one => one.put('across', 1)).length),
+})
+
+const outcomesOf = async (db: App) =>
+  Object.fromEntries(
+    await Promise.all(
+      Object.entries(callsOf(db)).map(async ([name, call]) => [name, await call().catch(({ code }) => code)]),
+    ),
+  )
+
+test.each(['dropping 0', 'clearing 1', 'writing 1'])('WHOLE1 calls wait at %s, and then fail or go on', async step => {
+  const cluster = simulate('calls')
+  const peers = (await cluster.peers(3, { collections })) as unknown as SimulatedPeer[]
+  const db = app(peers[1]!)
+  await cluster.run(fill(db, 'old', 3, ['both', 'room']))
+  const earlier = await cluster.run(db.snapshot())
+  const goOn = await stopAt(step, peers, work => cluster.run(work))
+  await cluster.advance(500)
+  const failed = await cluster.run(outcomesOf(db))
+  expect(failed).toEqual(Object.fromEntries(Object.keys(failed).map(name => [name, 'TIMEOUT'])))
+  expect([db.peek('new'), await cluster.run(earlier.get('old'))]).toEqual([undefined, 1])
+  const waiting = outcomesOf(db)
+  goOn()
+  expect(await cluster.run(waiting)).toEqual({
+    ...{ get: 1, local: 1, getMany: [undefined, 1], scan: 1, count: 2, document: { id: 1, tag: 'new' }, snapshot: 1 },
+    ...{
+      transaction: 1,
+      export: false,
+      space: 1,
+      dropped: undefined,
+      spaces: 2,
+      put: 1,
+      add: 2,
+      insert: true,
+      across: 2,
+    },
+  })
+})
+
+test.each(['write', 'writeNamed'])('WHOLE2 a %s from a peer that lacks the mark waits, too', async way => {
+  const cluster = simulate('behind')
+  const peers = (await cluster.peers(3, { collections })) as unknown as SimulatedPeer[]
+  const core = coreOf(peers[1]!)
+  await cluster.run(fill(app(peers[0]!), 'old', 3, ['both']))
+  const name = { session: await cluster.run(core.openSession(10_000)), serial: 1, floor: 0, isRepeated: false }
+  const goOn = await stopAt('writing 0', peers, work => cluster.run(work))
+  await cluster.advance(500)
+  // As if the commit with the mark was still on its way to this peer.
+  vi.spyOn(core.readable, 'holdsBack').mockReturnValueOnce(false)
+  const key = encodeKey('new')
+  const ops = [{ type: 'put', key, value: encodeValue(7) }] as const
+  const ifAbsent = { ops, checks: [checkOf(key, null, 'version')], idempotencyKey: undefined, timeoutMs: 20_000 }
+  const answer = (way === 'write' ? core.write(ifAbsent) : core.writeNamed(ifAbsent, name)).catch(({ code }) => code)
+  await cluster.advance(1000)
+  goOn()
+  expect(await cluster.run(answer)).toEqual(way === 'write' ? 'CONFLICT' : { unexecuted: 'busy' })
+})
+
+test('WHOLE3 a device opens offline amid an import, and a repeated import ends it', async () => {
+  const w = await witnessWorld('offline', { collections } as never)
+  await w.run(importUntil(w.laptop, large, step => step === 'writing 0'))
+  w.witness.crash()
+  w.laptop.crash()
+  const db = (await w.laptop.open()) as unknown as App
+  for (const read of [() => db.get('note', { consistency: 'local' }), () => db.collections.notes.live().ready])
+    await expect(w.run<unknown>(read())).rejects.toMatchObject({ code: 'TIMEOUT' })
+  vi.spyOn(coreOf(w.laptop).abandonedImport, 'look').mockReturnValue()
+  await w.restart()
+  await w.ready(w.laptop)
+  await w.run(db.import((await fileOf(one => fill(one, 'last', 2)))(), replace))
+  expect(await w.run(contents(db))).toBe('2 /last')
+})
+
+test('WHOLE3 an interrupted import without `replace` holds nothing back', async () => {
+  const cluster = simulate('plain')
+  const db = await cluster.peer('laptop').open()
+  async function* cut() {
+    let left = 2
+    for await (const chunk of withSpaces()) if (left-- > 0) yield chunk
+  }
+  await expect(cluster.run(db.import(cut()))).rejects.toMatchObject({ code: 'CORRUPT' })
+  await cluster.run(db.transaction(async tx => tx.put('copy', await tx.get('new'))))
+  expect(await cluster.run(db.get('copy'))).toBe(1)
+})
+
+test('a guest reads and shows only whole data', async () => {
+  const cluster = simulate('guest')
+  const [home] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
+  await cluster.run(fill(app(home), 'old', 3))
+  const guests = new GuestWorld(cluster, 'guest')
+  await cluster.run(guests.serve(home, defineRules({ version: 1, read: () => [[]] })))
+  const { db } = await cluster.run(guests.guest())
+  const shown = new Set<string>()
+  db.live(['keys'], async state => `${await state.get('old')} ${await state.get('new')}`).subscribe(
+    now => void (now && shown.add(now)),
+  )
+  await cluster.advance(1000)
+  const goOn = await stopAt('writing 0', [home], work => cluster.run(work))
+  await expect(cluster.run(db.get('old'))).rejects.toMatchObject({ code: 'TIMEOUT' })
+  goOn()
+  await cluster.advance(20_000)
+  expect([...shown]).toEqual(['1 undefined', 'undefined 1'])
+})
+
+test('a small import writes equal rows, too, so that a merge takes them for edits', async () => {
+  const w = await witnessWorld('equal')
+  const { db } = w.laptop
+  const before = await w.run(db.getEntry('note'))
+  await w.run(db.import(db.export(), replace))
+  expect((await w.run(db.getEntry('note')))!.version).not.toBe(before!.version)
 })

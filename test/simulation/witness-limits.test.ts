@@ -339,7 +339,7 @@ test('an import that has deleted the data and then stopped leaves no empty expor
   for (const n of range(2)) await w.run(other.batch(range(5001).map(id => ({ type: 'put', key: [n, id], value: 1 }))))
   db.import(other.export(), { replace: true }).catch(() => {})
   const local = { consistency: 'local' } as const
-  while ((await w.run(db.get('note', local))) !== undefined) await w.cluster.advance(1)
+  while (await w.run(db.get('note', { ...local, timeoutMs: 1 }).catch(() => undefined))) await w.cluster.advance(1)
   w.witness.crash()
-  await expect(w.run(db.export(local).getReader().read())).rejects.toMatchObject({ code: 'CONFLICT' })
+  await expect(w.run(db.export(local).getReader().read())).rejects.toMatchObject({ code: 'TIMEOUT' })
 })

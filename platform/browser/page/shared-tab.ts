@@ -291,7 +291,12 @@ export class SharedTab {
     const { peer } = this
     if (!this.isHolder) return
     try {
-      await this.core.getMany([encodeKey('harmonydb')], { consistency: 'local', maxStalenessMs: 0, timeoutMs: tickMs })
+      await this.core.getMany([encodeKey('harmonydb')], {
+        consistency: 'local',
+        maxStalenessMs: 0,
+        timeoutMs: tickMs,
+        isOfStore: true,
+      })
     } catch (error) {
       if (this.peer === peer && isHarmonyError(error, 'STORAGE_LOST')) this.send({ type: 'failed' })
     }

@@ -3,7 +3,7 @@ import { isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { importRow, underImport } from '../../core-ports/backup-rows.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
-import { readDefaults } from '../../core-ports/options.ts'
+import { readDefaults, storeReads } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { collectionIn, encodeCatalog, levelOf, withCollection } from '../format/catalog.ts'
@@ -17,7 +17,7 @@ export async function createCollections(core: Data, definitions: readonly Defini
   const memory = new CatalogMemory()
   for (;;) {
     const timeline = core.timeline?.()
-    const reader = new EntryReader(await core.getMany([catalogKey, importRow], readDefaults))
+    const reader = new EntryReader(await core.getMany([catalogKey, importRow], storeReads))
     reader.next()
     const known = memory.take(reader)
     const missing = definitions.filter(({ name }) => collectionIn(known.catalog, name) === undefined)

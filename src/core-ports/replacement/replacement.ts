@@ -18,7 +18,7 @@ import { type Timestamp, timestamp } from '../../base/ids.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import { catalogRow, replacedRanges, replacingMark } from '../backup-rows.ts'
 import { EntryReader } from '../entries.ts'
-import { readDefaults, transferMs } from '../options.ts'
+import { readDefaults, storeReads, transferMs } from '../options.ts'
 import { onlyOf } from '../own-row.ts'
 import { pause } from '../pause.ts'
 import type { CoreOp, CrossSpace, Data, Spaces } from '../ports.ts'
@@ -131,7 +131,7 @@ export class Replacement {
 
   private async drop(head: Head): Promise<void> {
     const { core } = this
-    for (const name of head.isWhole ? await spaceNames(core, readDefaults) : []) {
+    for (const name of head.isWhole ? await spaceNames(core, storeReads) : []) {
       if (head.spaces.some(kept => equalBytes(kept, name))) continue
       const id = await core.spaceId?.(name, writeTimeoutMs)
       // A drop has no condition. This proves that the space is not from after the import.
@@ -166,7 +166,7 @@ export class Replacement {
 /** The first rows of the newest state. Fewer than `limit` are all. */
 export async function rowsIn(core: Data, ranges: readonly ByteRange[], limit: number, keysOnly = true) {
   const rows: { readonly key: Uint8Array; readonly value: Uint8Array }[] = []
-  const { name: snapshot } = await core.snapshot({ ...readDefaults, isWhole: true })
+  const { name: snapshot } = await core.snapshot({ ...storeReads, isWhole: true })
   try {
     for (const range of ranges) {
       const scan = { ...readDefaults, ...range, snapshot, reverse: false, keysOnly }

@@ -21,7 +21,7 @@
  *                     is still alone in it
  *     unknown         this tab lacks its mutator, or its key (D7)    another tab sends it
  *     unconfirmed     its tab may yet refuse it (D25), or holds it   that tab has decided, or ends
- *     offline         no quorum, no host, or a merge is running      the cluster can write
+ *     offline         no quorum, no host, or data are missing        the cluster can write
  *     paused          this tab wants the lock for other work         that work is done
  *     behind          it needs a draft that another tab has decided  this tab knows the outcome
  *     query           an earlier write by query might select it      that write ends (K31)

@@ -186,7 +186,7 @@ export type Answer<F> =
   | { readonly type: 'rows'; readonly rows: Loaded }
   /** A fetch is about to begin, and none is in flight. */
   | { readonly type: 'round' }
-  /** The host has asked for a fetch to be repeated later, as it does during an import. */
+  /** The host has asked for a fetch to be repeated later. */
   | { readonly type: 'deferred' }
   | { readonly type: 'loaded' }
   /** `changes` lead from the writes of the former frame to those of this one. */

@@ -56,7 +56,6 @@ export class Screen implements Data, Frames, PageSide {
   readonly liveRangesMax = Number.POSITIVE_INFINITY
   readonly overlay: OptimisticEdits
   readonly runs: AwaitedRuns
-  readonly isOfPeer: boolean
   page: FramedPage | undefined
   passed = 0
   readonly draftChanges = { made: 0, taken: 0 }
@@ -82,7 +81,6 @@ export class Screen implements Data, Frames, PageSide {
   constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf']) {
     this.core = core
     this.clock = core.clock
-    this.isOfPeer = core.isPeer === true
     this.overlay = new OptimisticEdits(core.clock)
     this.runs = new AwaitedRuns(core.clock)
     this.driver = new Driver(core, host, this, layoutOf)

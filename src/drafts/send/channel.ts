@@ -141,6 +141,3 @@ export function untraceable(watermark?: number): Outcome {
     'the storage of this device was restored or cleared in part, so it is not known whether this was done; check the data, and repeat it if not'
   return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason), watermark }
 }
-
-export const duringMerge = (): HarmonyError =>
-  new HarmonyError('TIMEOUT', 'it waits until the merge is complete', { retryable: true })

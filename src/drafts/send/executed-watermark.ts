@@ -14,7 +14,6 @@
 import { type ByteRange, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
-import { importRow, isReplacingAt, underReplacement } from '../../core-ports/backup-rows.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { inState, readDefaults } from '../../core-ports/options.ts'
@@ -68,11 +67,9 @@ export class ExecutedWatermark {
    * @param isLocal The transaction takes this peer's state, which may be behind.
    */
   async readIn(tx: CoreTransaction, isLocal: boolean) {
-    const keys = [this.key, this.gapsKey, ...this.batchKeys, importRow]
+    const keys = [this.key, this.gapsKey, ...this.batchKeys]
     const rows = new EntryReader(await tx.entriesOf(keys, isLocal ? locally : readDefaults, undefined))
     const [found, from, to] = [nextWatermark(rows, true), nextSerial(rows), nextSerial(rows)]
-    // On a part of the data, a draft might be refused, or its effect deleted.
-    if (rows.next() && isReplacingAt(rows)) throw underReplacement()
     this.saw(found)
     // A gap begins behind the last commit of an opening.
     const ends = [found.serial, ...decodeGaps(found.gaps).map(([first]) => first - 1)]

@@ -13,6 +13,7 @@
 import type { Database, Transaction } from '../../api/types.ts'
 import { inScope } from '../../base/async-context.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { lacksData, missingData } from '../../core-ports/missing-data.ts'
 import type { Backend, Uploading } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
@@ -25,7 +26,7 @@ import type { Call } from '../life/call.ts'
 import { checksumOf, type Inserted, isDisplaced } from '../life/claims.ts'
 import type { Outcome } from '../life/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
-import { type Batch, type Delivery, type DraftChannel, duringMerge, untraceable } from './channel.ts'
+import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
 import type { SentDrafts } from './pipeline.ts'
@@ -154,8 +155,8 @@ export class PeerChannel implements DraftChannel {
     tx.inner = offered.length === 1 ? this.callOf(offered[0]!.draft).inner : undefined
     const first = offered[0]!.draft.serial
     const { found, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
-    // The merge has begun after these drafts were taken up.
-    if (core.statusSnapshot().cluster.merge !== undefined) throw duringMerge()
+    // That may have changed since these drafts were taken up.
+    if (lacksData(core.statusSnapshot().cluster)) throw missingData()
     const isPassed = hasPassed(found, first)
     const end = offered.findIndex(
       ({ draft }, i) => draft.serial !== first + i || hasPassed(found, draft.serial) !== isPassed,

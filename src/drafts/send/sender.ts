@@ -20,6 +20,7 @@
 import type { Database, Transaction } from '../../api/types.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { lacksData } from '../../core-ports/missing-data.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import type { Backend, Uploading } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
@@ -282,14 +283,12 @@ export class Sender {
   }
 }
 
-function reachOf(
-  { health, room, merge, access }: ReturnType<Backend['statusSnapshot']>['cluster'],
-  home: string | undefined,
-): Reach {
+function reachOf(cluster: ReturnType<Backend['statusSnapshot']>['cluster'], home: string | undefined): Reach {
+  const { health, room, access } = cluster
   // The drafts of a guest without access, or whose room is gone, are refused at once.
   const isExcluded = health === 'left' && access !== undefined
-  // A draft may need data that a merge has not added yet, and the watermark is among those.
-  if (!isExcluded && ((health !== 'ok' && health !== 'solo') || merge !== undefined)) return 'nowhere'
+  // A draft may need the data that are missing, and the watermark is among those.
+  if (!isExcluded && ((health !== 'ok' && health !== 'solo') || lacksData(cluster))) return 'nowhere'
   if (home === undefined) return health === 'solo' ? 'alone' : 'room'
   // Alone in its room, it still looks for the others, and what it writes may not be theirs.
   return health === 'solo' || home.normalize() !== room?.normalize() ? 'away' : 'room'

@@ -391,7 +391,8 @@ export class Uploader {
     const damage = this.host.damage?.()
     if (damage !== undefined && this.base === undefined) chain.base = undefined
     const isExtra = addsBase && !this.needsBase && this.base === undefined && chain.objects > 0
-    let snapshot = this.needsBase || isExtra ? await core.snapshot({ ...locally, isWhole: true }) : undefined
+    let snapshot =
+      this.needsBase || isExtra ? await core.snapshot({ ...locally, isWhole: true, isOfStore: true }) : undefined
     try {
       const found = await this.log.gather(this.place, chain.last, changesBytesMax, reserve)
       if (found === undefined) return await this.send(await this.afterGap(chain), reserve)

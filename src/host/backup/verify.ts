@@ -157,7 +157,7 @@ export class Verification {
     const { core, folder, what } = store
     // A replay needs a base that is no newer than the snapshot.
     await this.untilUploaded(store, timestamp(0), undefined)
-    const snapshot = await core.snapshot({ ...readDefaults, isWhole: true })
+    const snapshot = await core.snapshot({ ...readDefaults, isWhole: true, isOfStore: true })
     try {
       const through = parseVersion(snapshot.version) ?? timestamp(0)
       await this.untilUploaded(store, through, snapshot.name)

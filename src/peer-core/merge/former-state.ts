@@ -3,12 +3,11 @@
  * Memory holds the bounds of each page, and a few pages.
  */
 import { compareBytes, keySuccessor } from '../../base/bytes.ts'
-import { index } from '../../base/ids.ts'
+import { index, timestamp } from '../../base/ids.ts'
 import { partitionPoint } from '../../base/search.ts'
 import type { Item } from '../../core-ports/merge-batch.ts'
-import { formerAt } from '../../core-ports/merge-watermark.ts'
 import type { Completion } from '../../platform.ts'
-import { StoredValues } from '../../raft-group/versioned.ts'
+import { StoredValues, versionOf } from '../../raft-group/versioned.ts'
 import type { EngineSnapshot, Row, View } from '../../storage/engine.ts'
 
 export interface FormerPage {
@@ -21,6 +20,11 @@ export interface FormerPage {
 type Loaded = Map<FormerPage, readonly Row[]>
 
 const cachedPagesMax = 32
+/**
+ * No room writes a row this early, so no condition and no cache takes a former row for one of the
+ * room.
+ */
+const rowsAt = timestamp(1)
 
 class CacheMiss {
   readonly page: FormerPage
@@ -33,6 +37,7 @@ class CacheMiss {
 /** Of one space. */
 export class FormerState implements EngineSnapshot {
   readonly applied = index(0)
+  readonly version = versionOf(rowsAt)
   private readonly pages: readonly FormerPage[]
   private readonly load: (at: number) => Promise<readonly Item[]>
   private readonly cache: Loaded = new Map()
@@ -82,7 +87,7 @@ export class FormerState implements EngineSnapshot {
 function rowsOf(items: readonly Item[]): Row[] {
   const stored = new StoredValues()
   return items.map(({ key, value: plain }) => {
-    const value = stored.make(formerAt, plain)
+    const value = stored.make(rowsAt, plain)
     return { key, keyBytes: key.length, value, valueFrom: 0, valueTo: value.length }
   })
 }

@@ -13,12 +13,14 @@ type WatchRoom = (done: Parameters<DataClients['watch']>[3]) => void
 export class FormerWatch implements Watching {
   private readonly former: FormerState
   private readonly watchRoom: WatchRoom
+  private readonly forCaller: (room: Watching) => Watching
   private room: Watching | undefined
   private waiting: Receiver | undefined
 
-  constructor(former: FormerState, watchRoom: WatchRoom) {
+  constructor(former: FormerState, watchRoom: WatchRoom, forCaller: (room: Watching) => Watching) {
     this.former = former
     this.watchRoom = watchRoom
+    this.forCaller = forCaller
   }
 
   next(done: Receiver): void {
@@ -42,7 +44,7 @@ export class FormerWatch implements Watching {
     this.watchRoom(started => {
       if (started instanceof HarmonyError) return this.answer(started)
       if (this.waiting === undefined) return started.watching.close()
-      this.room = started.watching
+      this.room = this.forCaller(started.watching)
       this.answer([{ at: started.at, resync: true, ops: [] }])
     })
 

@@ -234,7 +234,11 @@ export class Staging {
     // A peer that has left the others has no leader, and takes no writes.
     const { health } = life.peer.summary()
     const hasLeader = !isRedundant && (health === 'ok' || health === 'solo')
-    const read: CoreReadOptions = hasLeader ? readDefaults : { ...readDefaults, consistency: 'local', isOfStore: true }
+    const read: CoreReadOptions = {
+      ...readDefaults,
+      consistency: hasLeader ? 'linearizable' : 'local',
+      isOfStore: true,
+    }
     if (hasLeader) await assertAllDecided(core)
     const snapshot = await core.snapshot({ ...read, isWhole: true })
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)

@@ -13,6 +13,7 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { missingData } from '../../core-ports/missing-data.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/format/arguments.ts'
@@ -23,7 +24,6 @@ import {
   type Batch,
   type Delivery,
   type DraftChannel,
-  duringMerge,
   type SendWindow,
   untraceable,
   windowOfOne,
@@ -175,7 +175,7 @@ export class HostChannel implements DraftChannel {
       this.awaited = [...this.awaited, serial]
       return { pass, outcome: startVersion }
     }
-    if (core.isMerging) throw duringMerge()
+    if (core.isMerging) throw missingData()
     // Records and operators came with the same release.
     if (!core.writes.takesRecords && hasBase(name) && storesOperators(decodeArgument(draft.args)))
       throw withoutOperators()

@@ -534,6 +534,7 @@ const typeOfDetail = {
   reason: 'string',
   level: 'number',
   isDiverged: 'boolean',
+  awaitsData: 'boolean',
 }
 
 const writeDetails = (writer: ByteWriter, details: Details | undefined): ByteWriter =>

@@ -32,7 +32,7 @@ import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
 import { createCollections } from '../../collections/write/create.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
-import { readOptions } from '../../core-ports/options.ts'
+import { storeReads } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { isRow } from '../protocol/rows.ts'
 
@@ -50,7 +50,7 @@ export interface TotalOwner {
   readonly total: StoredTotal
 }
 
-const local = readOptions({ consistency: 'local' })
+const local = { ...storeReads, consistency: 'local' } as const
 
 export class HostDocuments {
   readonly definitions: readonly Definition[]

@@ -8,20 +8,13 @@
 
 import { type ByteRange, compareBytes, equalBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError, unwrap } from '../../base/errors.ts'
-import {
-  importRange,
-  importRow,
-  isReplacingAt,
-  isReplacingMark,
-  underReplacement,
-} from '../../core-ports/backup-rows.ts'
+import { importRange, importRow, isReplacingMark } from '../../core-ports/backup-rows.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../core-ports/entries.ts'
 import { latestVersion } from '../../core-ports/latest-version.ts'
 import { noteRows } from '../../core-ports/merge-notes.ts'
 import { inState } from '../../core-ports/options.ts'
-import { onlyOf } from '../../core-ports/own-row.ts'
 import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core-ports/ports.ts'
 import { receiptRows, scheduledRows, timerRows } from '../../core-ports/timer-rows.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
@@ -167,8 +160,6 @@ export class ReplicaFeed {
     const { core, rights } = this
     const state = await core.snapshot(newest)
     try {
-      if (isReplacingAt(onlyOf(await core.getMany([importRow], inState(newest, state.name)))))
-        throw new ForGuest(underReplacement())
       const then = await rights.in(state.version, new CoreStateReader(core, state, () => undefined))
       if (then.access !== 'member') throw this.noMember()
       const version = parseVersion(state.version) ?? 0

@@ -124,7 +124,7 @@ class Feed {
 
   private async begin(since: number | undefined): Promise<void> {
     const after = since === undefined ? undefined : versionOf(since as never)
-    const cursor = await this.core.watch({ ranges: this.ranges, since: after, timeoutMs: startMs })
+    const cursor = await this.core.watch({ ranges: this.ranges, since: after, timeoutMs: startMs, isLive: true })
     this.cursor = cursor
     const { version } = cursor
     this.before = parseVersion(version) ?? 0
@@ -347,7 +347,7 @@ export class SharedWatch {
     const { core, feed } = this
     if (this.own === undefined) {
       const since = versionOf(this.at as never)
-      const watch = await core.watch({ ranges: feed.ranges, since, timeoutMs: startMs })
+      const watch = await core.watch({ ranges: feed.ranges, since, timeoutMs: startMs, isLive: true })
       if (this.isOver) watch.close()
       else this.own = watch
       return []

@@ -6,7 +6,6 @@
 import type { Who } from '../../api/types.ts'
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { importRow, isReplacingAt, underReplacement } from '../../core-ports/backup-rows.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
@@ -97,7 +96,6 @@ export class WriteLedger {
   private readonly run: string
   private readonly rules: RulesInForce | undefined
   private readonly isBlocked: boolean
-  private readonly isReplacing: boolean
   private readonly record: VisitorRecord
   private readonly recordAt: number
   private readonly day: number
@@ -110,7 +108,7 @@ export class WriteLedger {
   private serial: number | undefined
 
   static async read(tx: CoreTransaction, host: LedgerHost, author: Author, { request }: PendingWrite) {
-    const keys = [rulesRow, blockedRow(author.who.id), visitorRow(author.visitor), quotaRow(author), importRow]
+    const keys = [rulesRow, blockedRow(author.who.id), visitorRow(author.visitor), quotaRow(author)]
     const rows = new EntryReader(await tx.entriesOf(keys, readDefaults, undefined))
     return new WriteLedger(tx, host, author, request.type === 'call' ? request.run : author.run, rows)
   }
@@ -122,7 +120,6 @@ export class WriteLedger {
     this.run = run
     this.day = dayOf(host.clock.wall())
     const [rules, blocked, own, quota] = [nextRow(rows), nextRow(rows), nextRow(rows), nextRow(rows)]
-    this.isReplacing = rows.next() && isReplacingAt(rows)
     this.rules = rules.value as RulesInForce | undefined
     this.isBlocked = isBlockedBy(blocked.value, author)
     this.record = (own.value as VisitorRecord | undefined) ?? newVisitor
@@ -171,7 +168,6 @@ export class WriteLedger {
     if (now?.version !== inForce.version || now.hash !== inForce.hash)
       throw new ForGuest(new HarmonyError('NO_QUORUM', 'this host has other rules than the room; retry at another one'))
     if (this.isBlocked) throw blockedGuest()
-    if (this.isReplacing) throw new ForGuest(underReplacement())
     const mayBeForgotten = !isFirstAttempt(write) && startVersion < Math.max(this.record.forgotten, now.forgotten ?? 0)
     if (tab === undefined ? mayBeForgotten : tab.serial > serial && this.hasPassed(write)) throw forgotten()
   }

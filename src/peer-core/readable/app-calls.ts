@@ -1,0 +1,33 @@
+/**
+ * Tells the calls of an app from internal work (WHOLE3). That work touches no row which an import
+ * replaces, or is a step of an import, or reads with `isOfStore`.
+ */
+import { compareBytes, equalBytes } from '../../base/bytes.ts'
+import { importRow, isCatalog, isReplaced, replacedRanges } from '../../core-ports/backup-rows.ts'
+import type { CoreOp, CoreWrite, PeekedRange } from '../../core-ports/ports.ts'
+import { isHead } from '../../core-ports/replacement/rows.ts'
+
+export type Changes = Pick<CoreWrite, 'ops' | 'additions' | 'checks' | 'ranges'>
+
+export const scansData = ({ from, to, with: keys }: PeekedRange): boolean =>
+  keys?.some(isReplaced) === true ||
+  replacedRanges.some(
+    range =>
+      (from === undefined || compareBytes(from, range.to!) < 0) &&
+      (to === undefined || compareBytes(range.from!, to) < 0),
+  )
+
+const isProgress = (op: CoreOp): boolean => op.key[0] === importRow[0] && (isHead(op) || equalBytes(op.key, importRow))
+const isOfData = ({ key }: CoreOp): boolean => isReplaced(key)
+
+export const isStepOfImport = ({ ops }: Changes): boolean => ops.some(isProgress)
+
+export const changesData = (write: Changes): boolean =>
+  (write.additions !== undefined || write.ops.some(isOfData)) && !isStepOfImport(write)
+
+/** The commit that sets the mark deletes the catalog, so this condition does for both. */
+export const checksCatalog = ({ checks }: Changes): boolean => checks.some(check => check.at > 0 && isCatalog(check))
+
+/** Wherever it lands amid an import, its effect is that of a write before or after the import. */
+export const isSingleBlindChange = ({ ops, additions, checks, ranges }: Changes): boolean =>
+  ops.length === 1 && additions === undefined && checks.length === 0 && !ranges?.length

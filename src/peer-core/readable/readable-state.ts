@@ -1,0 +1,169 @@
+/**
+ * Whether the state of one space is whole, and the calls that wait until it is. It is not while an
+ * import has replaced only a part of its data (IMPORT3).
+ *
+ * WHOLE1  No read of an app answers from such a state, and no snapshot of an app shows it. The call
+ *         waits, and fails with TIMEOUT. Earlier snapshots and past versions stay readable.
+ * WHOLE2  A write of an app waits, too. This peer may not have the mark yet, so a write that
+ *         depends on the data, or has several changes, checks the version of the mark's row.
+ * WHOLE3  Internal work never waits (`app-calls.ts`). So an import can be finished in any state.
+ * WHOLE4  The row is looked up once for each version of the state, not once for each read.
+ */
+import { type Timestamp, timestamp } from '../../base/ids.ts'
+import type { DataClients } from '../../cluster/spaces/space-clients.ts'
+import { importRow, underReplacement } from '../../core-ports/backup-rows.ts'
+import { timeoutMsDefault } from '../../core-ports/options.ts'
+import type { CoreReadOptions } from '../../core-ports/ports.ts'
+import type { Clock } from '../../platform.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
+import { timestampOf } from '../../raft-group/versioned.ts'
+import type { View } from '../../storage/engine.ts'
+import { type Changes, changesData, checksCatalog, isSingleBlindChange } from './app-calls.ts'
+import { isMark } from './whole-view.ts'
+
+export interface ReadableHost {
+  /** Of the present peer. */
+  clients(): DataClients
+  clock(): Pick<Clock, 'now' | 'after'>
+  timeline(): string
+  /** Of the database itself, for a named space. An import marks the spaces one after the other. */
+  home(): ReadableState | undefined
+}
+
+/** How often waiting calls look at the row. A watch would end whenever the peer is replaced. */
+const lookEveryMs = 50
+/** A plain import changes the row with each batch. It counts as running for this long after one. */
+const runningMs = 1000
+const local = { consistency: 'local' } as const
+
+export class ReadableState {
+  private readonly host: ReadableHost
+  /** WHOLE4: the last state that was found whole. */
+  private wholeAt = -1
+  private wholeIn = ''
+  /** The version of the row in that state, and when a plain import last changed it. */
+  private rowAt: Timestamp = timestamp(0)
+  private advancedMs = Number.NEGATIVE_INFINITY
+  /** In the order of their calls. */
+  private readonly waiting = { reads: new Set<() => void>(), writes: new Set<() => void>() }
+  private isLooking = false
+
+  constructor(host: ReadableHost) {
+    this.host = host
+  }
+
+  /** @param view The newest state of the store. */
+  isWhole(view: View): boolean {
+    return this.isUnmarked(view) && !this.isHomeMarked
+  }
+
+  get isHomeMarked(): boolean {
+    return this.host.home()?.peek() === false
+  }
+
+  private get isKnownWhole(): boolean {
+    return this.wholeAt === this.host.clients().stateTimestamp && this.wholeIn === this.host.timeline()
+  }
+
+  private readonly isUnmarked = (view: View): boolean => {
+    if (this.isKnownWhole) return true
+    const row = view.find(importRow)
+    if (isMark(row)) return false
+    const at = row === undefined ? timestamp(0) : timestampOf(row.value, row.valueFrom, row.valueTo)
+    if (at !== this.rowAt && at > 0 && this.rowAt > 0) this.advancedMs = this.host.clock().now()
+    this.rowAt = at
+    const { calm, stateTimestamp } = this.host.clients()
+    // An undecided transaction across spaces may hide the row.
+    this.wholeAt = calm === undefined ? -1 : stateTimestamp
+    this.wholeIn = this.host.timeline()
+    return true
+  }
+
+  /** Whether this peer's state lacks the mark. Undefined if finding out would take a wait. */
+  private peek(): boolean | undefined {
+    if (this.isKnownWhole) return true
+    try {
+      return this.host.clients().peek(local, this.isUnmarked)?.value
+    } catch {
+      // The call itself reports why the peer cannot be used.
+      return undefined
+    }
+  }
+
+  /** The store was replaced, so its versions may name other states. */
+  forget(): void {
+    this.wholeAt = -1
+  }
+
+  /** WHOLE2. A write also waits behind those that already do. */
+  holdsBack(write: Changes): boolean {
+    return this.holdsBackData && changesData(write)
+  }
+
+  get holdsBackData(): boolean {
+    return this.waiting.writes.size > 0 || this.peek() === false || this.isHomeMarked
+  }
+
+  /** WHOLE2. Returns the write's own conditions, or a new list that begins with that of the row. */
+  checksOf(write: Changes): readonly WriteCheck[] {
+    const { checks } = write
+    if (!changesData(write) || checksCatalog(write)) return checks
+    if (this.peek() === true && (isSingleBlindChange(write) || this.isImportRunning)) return checks
+    return [{ key: importRow, at: this.rowAt }, ...checks]
+  }
+
+  /** No condition on the row would hold for long enough. */
+  private get isImportRunning(): boolean {
+    return this.rowAt > 0 && this.host.clock().now() - this.advancedMs < runningMs
+  }
+
+  /** WHOLE1. Live results keep their values and ask again, so they are refused at once. */
+  readLater<O extends Pick<CoreReadOptions, 'timeoutMs' | 'isLive'>, T>(
+    options: O,
+    read: (options: O) => T | Promise<T>,
+  ): Promise<T> {
+    if (options.isLive === true) return Promise.reject(underReplacement())
+    return this.later(this.waiting.reads, options.timeoutMs, timeoutMs => read({ ...options, timeoutMs }))
+  }
+
+  /** @param write Gets the time that is left. */
+  writeLater<T>(timeoutMs: number, write: (timeoutMs: number) => T | Promise<T>): Promise<T> {
+    return this.later(this.waiting.writes, timeoutMs, write)
+  }
+
+  private later<T>(queue: Set<() => void>, timeoutMs: number, call: (leftMs: number) => T | Promise<T>): Promise<T> {
+    const clock = this.host.clock()
+    const untilMs = clock.now() + timeoutMs
+    return new Promise((resolve, reject) => {
+      const cancel = clock.after(Math.max(0, timeoutMs), () => {
+        queue.delete(wake)
+        reject(underReplacement())
+      })
+      const wake = (): void => {
+        cancel()
+        const leftMs = untilMs - clock.now()
+        if (leftMs < 1) reject(underReplacement())
+        else new Promise<T>(done => done(call(leftMs))).then(resolve, reject)
+      }
+      queue.add(wake)
+      this.lookSoon()
+    })
+  }
+
+  private lookSoon(): void {
+    const { reads, writes } = this.waiting
+    if (this.isLooking || reads.size + writes.size === 0) return
+    this.isLooking = true
+    this.host.clock().after(lookEveryMs, () =>
+      this.host.clients().read(local, timeoutMsDefault, this.isUnmarked, found => {
+        this.isLooking = false
+        if (found === false || (found === true && this.isHomeMarked)) return this.lookSoon()
+        // Also after an error, which each call then meets itself.
+        const due = [...writes, ...reads]
+        writes.clear()
+        reads.clear()
+        for (const wake of due) wake()
+      }),
+    )
+  }
+}
