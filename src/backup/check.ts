@@ -15,6 +15,7 @@ import { openSource } from './open-source.ts'
 import { SeenKeys } from './seen-keys.ts'
 import type { Batch } from './source.ts'
 import { chunksOf } from './streams.ts'
+import { WitnessFile } from './witness-file.ts'
 
 /** Where a file is to be stored. */
 export interface Destination {
@@ -59,6 +60,7 @@ export async function checkFor(
 ): Promise<{
   readonly report: ExportReport
   readonly isBlank: boolean
+  readonly isOfWitness: boolean
   readonly level: number
   /** The most space that the import takes: the rows so far, and the checks of one batch. */
   readonly peakBytes: number
@@ -70,6 +72,7 @@ export async function checkFor(
   let rowBytes = 0
   let peakBytes = 0
   const seen = new SeenKeys()
+  const witnessFile = new WitnessFile()
   const spaces = new KeyMap<SavedRows>()
   const rowsOf = (space: Uint8Array): SavedRows => {
     const rows = spaces.get(space) ?? new SavedRows(destination.declared)
@@ -88,6 +91,7 @@ export async function checkFor(
     for await (const batch of source.batches()) {
       const { space, ops, absent, before, count } = batch
       const rows = rowsOf(space)
+      witnessFile.add(batch)
       for (const op of ops) {
         rows.check(op)
         rowBytes += rowBytesOf(op)
@@ -99,7 +103,13 @@ export async function checkFor(
       entries = before + count
       onProgress({ entries, bytes, savedAtMs })
     }
-    return { report: { entries, bytes, savedAtMs }, isBlank: source.isBlank, level, peakBytes }
+    return {
+      report: { entries, bytes, savedAtMs },
+      isBlank: source.isBlank,
+      isOfWitness: witnessFile.isOne,
+      level,
+      peakBytes,
+    }
   } finally {
     cancel()
   }

@@ -27,7 +27,7 @@ import {
   underReplacement,
 } from '../core-ports/backup-rows.ts'
 import { EntryReader } from '../core-ports/entries.ts'
-import { readDefaults, transferMs } from '../core-ports/options.ts'
+import { invalid, readDefaults, transferMs } from '../core-ports/options.ts'
 import type { CoreOp, Data } from '../core-ports/ports.ts'
 import { withoutOlderBlocks } from '../core-ports/replacement/blocks.ts'
 import { deletionOf, Replacement, rowsIn, writeTimeoutMs } from '../core-ports/replacement/replacement.ts'
@@ -56,6 +56,7 @@ export async function importFrom(given: unknown, importing: Importing): Promise<
     if (whole?.statusSnapshot().cluster.health === 'electing')
       await unlessAborted(Promise.resolve(importing.core.getMany([importRow], readDefaults)), signal, false)
     const checked = await unlessAborted(checkFor(destinationOf(importing), stream), signal, false)
+    if (replace && checked.isOfWitness) throw ofWitness()
     // An earlier import may take the space that this one needs.
     if (replace) await unlessAborted(endEarlier(importing), signal, false)
     await assertWitnessSpace(importing.database, checked.peakBytes)
@@ -340,6 +341,11 @@ class Import {
 
 const hasData = (): HarmonyError =>
   new HarmonyError('EXISTS', 'this database has data; import into an empty one, or pass { replace: true } to delete it')
+
+const ofWitness = (): HarmonyError =>
+  invalid(
+    'nothing was changed: this file is the backup of a witness, not of a database; restore it with `harmonydb witness restore`',
+  )
 
 const otherFile = (): HarmonyError =>
   new HarmonyError('EXISTS', 'this database has a part of another file; pass { replace: true } to delete it first')

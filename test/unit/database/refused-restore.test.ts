@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import type { CollectionDefinitions } from '../../../src/api/collection-types.ts'
-import type { ImportSource, KeySpace } from '../../../src/api/types.ts'
+import type { ImportSource, Key, KeySpace } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { catalogKey, prefixOf } from '../../../src/collections/format/layout.ts'
@@ -11,6 +11,7 @@ import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { blockedRow } from '../../../src/database/guest-access.ts'
 import { blockedOf } from '../../../src/sync/server/blocked-guests.ts'
+import { claimDatabase } from '../../../src/witness/server/store.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
 const formats = ['binary', 'jsonl'] as const
@@ -45,6 +46,32 @@ async function expectRefused(file: Blob, error: object, intoSpace = false): Prom
   }
   await db.collections.notes.insert({ id: 8 })
 }
+
+describe('the backup of a witness', () => {
+  const rooms = [
+    ['head', 'a'],
+    ['terms', 'a'],
+    ['entry', 'a', 1, 0],
+    ['chunk', 'a', 's', -1],
+  ]
+  async function fileWith(keys: readonly Key[], format: (typeof formats)[number]): Promise<Blob> {
+    const { db } = await open({})
+    await claimDatabase(db as never)
+    for (const key of keys) await db.put(key, new Uint8Array(3))
+    return saved(db, format)
+  }
+
+  test.each(formats)('replaces nothing, as %s', async format => {
+    const error = { code: 'VALIDATION', message: expect.stringContaining('harmonydb witness restore') }
+    for (const keys of [[], rooms]) await expectRefused(await fileWith(keys, format), error)
+  })
+
+  test('is told from an app that has the same keys among others', async () => {
+    const { db } = await open({})
+    await db.import(await fileWith([...rooms, 'title'], 'binary'), { replace: true })
+    expect(await db.get('witness')).toBe(1)
+  })
+})
 
 describe('blank files', () => {
   test.each(['\n', '\r\n', '  ', '\n\n\t', '\ufeff'])('%j replaces nothing', text =>
