@@ -64,7 +64,10 @@ export class Watches {
     return request.isLasting ? lastingWatch({ life: life(), isStaging, start }, request) : start(request)
   }
 
-  private async startOne({ ranges: asked, since, timeoutMs, isLive }: CoreWatch, former?: FormerState): Promise<Cursor> {
+  private async startOne(
+    { ranges: asked, since, timeoutMs, isLive }: CoreWatch,
+    former?: FormerState,
+  ): Promise<Cursor> {
     const ranges = isLive ? [...asked, importRange] : asked
     const forCaller = (watching: Watching): Watching => (isLive ? wholeWatch(watching) : watching)
     if (former !== undefined && since === former.version) {
