@@ -209,7 +209,7 @@ export const excuses = {
     codes: [],
     events: ['import-interrupted'],
     sentence:
-      'a peer loses its quorum while a large import exchanges the rows: it shows nothing new until it has one, and after a reload no data',
+      'While a large import exchanges the rows, calls wait, and may fail with `TIMEOUT`. A peer that goes offline just then can read nothing until it is back.',
   },
   'fenced backup': {
     codes: ['LOCKED'],
