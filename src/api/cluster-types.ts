@@ -339,7 +339,7 @@ export interface Cluster {
   /**
    * Shares this database, and returns the link with which other devices join it. Outside a room, it
    * creates one with the data that are here. The link contains the secret: its holder may read and
-   * write all.
+   * write all. It fails with `ROOM_CONFLICT` if another device has moved the room.
    * @example
    * ```tsx
    * const link = await db.cluster.share({ via: '/signal', witness: true })

@@ -14,6 +14,8 @@ export interface PeerHost {
   state(): State
   /** See `View`. */
   hasStagedData(): boolean
+  /** A copy stands for the peer's data until those of its room have arrived. */
+  awaitsRoom(): boolean
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

@@ -34,6 +34,7 @@ export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRe
     hasData: () => group.hasData || (host.hasStagedData() && membership().isSoleVoter),
     hasLeader: () => group.leader !== undefined,
     hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
+    lacksData: () => !group.hasData && host.awaitsRoom(),
     isElecting: () => group.isElecting,
     now: () => host.clientClock.now(),
   }

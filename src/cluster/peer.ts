@@ -295,6 +295,11 @@ export class Peer {
     return { ...summary, ...counts(this.group, this.spaces, this.directory, this.links, summary.raft) }
   }
 
+  /** Changes with each part of the cluster's data that arrives. */
+  get received(): number {
+    return (this.replica?.received ?? 0) + this.witness.received
+  }
+
   get neverHadData(): boolean {
     return this.groups.every(group => group.neverHadData)
   }
@@ -632,6 +637,7 @@ export class Peer {
       isLinked: peer => this.links.adverts.has(peer),
       isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
       isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
+      isStranger: () => !this.isInOwnRoom && decodeHome(store.superblock.home).standing !== 'none',
       guarded: run => this.guarded(run),
       forked: isRedundant => soon(() => this.forked(isRedundant())),
       onSameId: () => soon(() => this.isForked || this.takeNewId()),

@@ -61,6 +61,18 @@ export function forkPoint(one: History, other: History): number {
   return Math.max(0, ...one.map(({ id, first, last }) => Math.min(last, ends.get(`${id} ${first}`) ?? 0)))
 }
 
+/**
+ * Whether a room lacks the last commit of this history. An epoch that either side does not know
+ * proves nothing (FORK1).
+ * @param latest The room's newest version.
+ */
+export function lacksEndOf(history: History, epochs: readonly Omit<Span, 'last'>[], latest: number): boolean {
+  const end = history.at(-1)
+  if (end === undefined) return false
+  const epoch = epochs[partitionPoint(epochs, ({ first }) => first <= end.last) - 1]
+  return end.last > latest || (epoch !== undefined && epoch.id !== end.id)
+}
+
 const contains = (history: History, { at, epoch }: Provenance): boolean =>
   history.some(({ id, last }) => id === epoch && at <= last)
 

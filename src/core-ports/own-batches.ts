@@ -12,7 +12,7 @@ import type { Item, MergeBatch } from './merge-batch.ts'
 import { commitIn, type History } from './merge-branch.ts'
 import { decodeOrigin, type OriginNote, originRow } from './merge-notes.ts'
 import { rawRows } from './own-row.ts'
-import type { CoreReadOptions } from './ports.ts'
+import type { CoreReadOptions, Data } from './ports.ts'
 import type { SavedState } from './space-snapshots.ts'
 import { receiptRows, scheduledRows } from './timer-rows.ts'
 
@@ -77,7 +77,11 @@ export function provenanceOf(
 }
 
 /** With `prefix`, the keys of its rows begin with these bytes. */
-export type OwnState = SavedState & { readonly prefix?: Uint8Array; readonly history?: History }
+export interface OwnState extends Omit<SavedState, 'core'> {
+  readonly core: Pick<Data, 'getMany' | 'scan'>
+  readonly prefix?: Uint8Array
+  readonly history?: History
+}
 
 /** Index entries are left out. */
 export function ownBatches(states: readonly OwnState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
@@ -95,7 +99,7 @@ export function formerPages(states: readonly SavedState[], read: CoreReadOptions
 
 async function* inTurn(
   sources: readonly AsyncIterable<MergeBatch>[],
-  states: readonly SavedState[],
+  states: readonly OwnState[],
   read: CoreReadOptions,
 ): AsyncGenerator<MergeBatch> {
   for (const batches of sources) {

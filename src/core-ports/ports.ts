@@ -271,7 +271,7 @@ export interface CoreJoin {
   readonly onConflict: 'fail' | 'discard-local' | 'merge'
   /** The room, the secret and the addresses are those of this link, which the store remembers. */
   readonly link?: string | undefined
-  /** The caller leaves the room after this time. */
+  /** The caller gives up after this time. */
   readonly timeoutMs?: number | undefined
   /** See `PeerJoin.background`. */
   readonly background?: boolean | undefined
@@ -555,7 +555,11 @@ export interface Joining {
   share(options: CoreShare): Promise<string>
   /** Returns the new link. */
   move(options: CoreMove): Promise<string>
-  leave(): Promise<void>
+  /**
+   * @param cancelled The room of a join whose caller has given up. The peer then takes back only
+   *   that join. Releases up to 0.5 leave in any case.
+   */
+  leave(cancelled?: string): Promise<void>
   /**
    * `connection` is the platform's own kind of object. Across a worker boundary it is what the
    * page's host has lent.

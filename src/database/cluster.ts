@@ -58,12 +58,17 @@ export class ClusterFacade implements Cluster {
     this.assertOpen = assertOpen
   }
 
-  /** @throws VALIDATION, TOO_LARGE (for a link), CLOSED, and the errors of the storage. */
+  /**
+   * @throws VALIDATION, TOO_LARGE (for a link), ROOM_CONFLICT (the room has moved), CLOSED, and the
+   *   errors of the storage.
+   */
   async share(options?: ShareOptions): Promise<string> {
     this.assertOpen()
     const core = asPeer<Data & Joining & Witnessing>(this.core, 'share the database')
     const isNew = core.statusSnapshot().cluster.room === undefined
     const link = await core.share(coreShare(options, this.addressOf))
+    // The data of a device that has left amid a switch come back into its store now.
+    if (isNew && core.statusSnapshot().cluster.merge !== undefined) await this.merges?.finished()
     if (options?.witness !== true) return link
     await core.setWitness(true, false, options.compress ?? isNew).catch(async error => {
       // The caller gets no link, so the room must not stay.

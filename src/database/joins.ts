@@ -14,7 +14,7 @@ const leaveAgainMs = 50
 
 export class Joins {
   private readonly core: Backend
-  /** Ends once a join that was aborted has left the room. */
+  /** Ends once a join that was aborted has been taken back. */
   private leaving: Promise<void> | undefined
 
   constructor(core: Backend) {
@@ -35,7 +35,7 @@ export class Joins {
     const signal = signalOf(options)
     const peer = asPeer<Joining>(this.core, 'join a room')
     await this.bounded(
-      peer,
+      () => peer.leave(request.room),
       this.joinInAnyForm(peer, timeoutMs === undefined ? request : { ...request, timeoutMs }),
       signal,
       timeoutMs,
@@ -60,9 +60,9 @@ export class Joins {
     }
   }
 
-  /** Settles like `joining`, or leaves the room when the time is over or the signal fires. */
+  /** Settles like `joining`, or cancels it when the time is over or the signal fires. */
   private bounded(
-    peer: Joining,
+    cancelJoin: () => Promise<void>,
     joining: Promise<void>,
     signal: AbortSignalLike | undefined,
     timeoutMs?: number,
@@ -71,7 +71,7 @@ export class Joins {
     return new Promise((resolve, reject) => {
       const stop = (error: HarmonyError): void => {
         settle()
-        this.leaving = this.giveUp(peer, joining)
+        this.leaving = this.giveUp(cancelJoin, joining)
         reject(error)
       }
       const onAbort = (): void => stop(aborted(signal!, false))
@@ -89,17 +89,17 @@ export class Joins {
     })
   }
 
-  /** Leaves again until the join has ended: it may not have reached the core yet. */
-  private async giveUp(peer: Joining, joining: Promise<void>): Promise<void> {
+  /** Cancels again until the join has ended: it may not have reached the core yet. */
+  private async giveUp(cancelJoin: () => Promise<void>, joining: Promise<void>): Promise<void> {
     let over = false
     const ended = joining
-      .then(() => peer.leave())
+      .then(cancelJoin)
       .catch(() => {})
       .finally(() => {
         over = true
       })
     while (!over) {
-      await peer.leave().catch(() => {})
+      await cancelJoin().catch(() => {})
       await Promise.race([ended, new Promise<void>(resolve => void this.core.clock.after(leaveAgainMs, resolve))])
     }
   }

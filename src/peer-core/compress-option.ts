@@ -4,7 +4,7 @@
 import type { HarmonyError } from '../base/errors.ts'
 import { formatLevels, isLevelRefusal } from '../base/levels.ts'
 import type { Life } from '../cluster/life/driver.ts'
-import type { LinkFile } from './link-file.ts'
+import type { LinkFile } from './room/link-file.ts'
 
 const raiseMsMax = 10_000
 
@@ -28,7 +28,7 @@ export class CompressOption {
     file.compress = compress
     if (this.raise === 'refused') this.raise = 'idle'
     return call().then(async result => {
-      await file.save(file.remembered)
+      await file.save()
       this.onChange()
       await this.raise
       return result

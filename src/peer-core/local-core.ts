@@ -55,15 +55,14 @@ import { diagnose } from './diagnosis/diagnose.ts'
 import { discarded, LocalSpace } from './local-space.ts'
 import { Staging } from './merge/staging.ts'
 import { type MomentHost, takeMoment } from './moment.ts'
-import { Moves } from './move/moves.ts'
 import { recordRemoval } from './move/removal.ts'
 import { NamedSpace } from './named-space.ts'
 import { assertMemory, type LocalCoreOptions } from './options.ts'
 import { later, outcome } from './outcome.ts'
 import { wholeMoment } from './readable/whole-moment.ts'
 import { ReplicaGuard } from './replica-guard.ts'
-import { Room, type RoomHost } from './room.ts'
-import { underAllNames } from './room-names.ts'
+import { Room } from './room/driver.ts'
+import { underAllNames } from './room/names.ts'
 import { coreStatus } from './status.ts'
 import { EventFeed, StatusFeed } from './status-feed.ts'
 import { Turns } from './turns.ts'
@@ -130,7 +129,6 @@ export class LocalCore extends LocalSpace implements Core {
   private readonly adoption: Adoption
   private readonly room: Room
   private readonly compress: CompressOption
-  private readonly moves: Moves
   protected readonly staging: Staging
   private readonly options: LocalCoreOptions
   private readonly spacesByName = new Map<string, NamedSpace>()
@@ -184,8 +182,8 @@ export class LocalCore extends LocalSpace implements Core {
         stageData: (job, done) =>
           this.staging.stageData(job, error => done(error === undefined ? undefined : fatalError(error))),
         // A tool that inspects a store leaves it as it is.
-        hasStagedData: () =>
-          options.refuseDamaged !== true && this.staging?.hasItems === true && !this.staging.followsMove,
+        hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true && !this.awaitsRoom,
+        awaitsRoom: () => this.awaitsRoom,
         onDamaged: error => this.onDamaged?.(error),
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
@@ -207,21 +205,22 @@ export class LocalCore extends LocalSpace implements Core {
     this.life = this.adoption.life
     const report = (error: HarmonyError): void => this.eventFeed.emit({ type: 'error', error })
     const host = { life: this.life, directory: options.directory, report }
-    const roomHost: RoomHost = {
+    this.room = new Room({
       ...host,
       platform,
+      rows: this,
+      rendezvous: join => options.rendezvous(join),
+      copy: () => this.staging.copy,
       join: join => this.enter(join),
       leave: () => this.settle(done => this.adoption.leave(done)),
-    }
-    this.room = new Room(roomHost)
+      onMoved: () => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved }),
+      onChange: () => this.peer.changed(),
+    })
     this.compress = new CompressOption(this.life, this.room.file, report)
-    const onMoved = (): void => this.eventFeed.emit({ type: 'roomMoved', message: roomHasMoved })
-    this.moves = new Moves({ ...roomHost, rows: this, onMoved, onChange: () => this.peer.changed() }, this.room)
     const onChange = (): void => this.statusFeed.onChange()
-    const isFollowingFrom = (origin: string | undefined): boolean => this.moves.isFollowingFrom(origin)
     this.staging = new Staging({
       ...host,
-      isFollowingFrom,
+      room: this.room,
       core: this,
       gate: this.gate,
       random: platform.random,
@@ -236,7 +235,7 @@ export class LocalCore extends LocalSpace implements Core {
       peerSummary: () => this.peer.summary(),
       peerStatus: () => this.peer.status(),
       merge: () => this.staging.state,
-      hasMoved: () => this.moves.hasMoved,
+      hasMoved: () => this.room.hasMoved,
       coreStatus: status => this.coreStatus(status),
       onPush: () => {
         this.expire()
@@ -252,7 +251,7 @@ export class LocalCore extends LocalSpace implements Core {
   /** Reads the link, and the data that wait for a merge. If that fails, the core is closed. */
   async loaded(files: readonly string[]): Promise<this> {
     try {
-      if (files.includes(linkFile)) await this.room.file.load()
+      if (files.includes(linkFile)) await this.room.load()
       await this.staging.load(files)
       this.life.refresh()
       // ROOM14: no call must meet the peer that is being replaced.
@@ -268,12 +267,12 @@ export class LocalCore extends LocalSpace implements Core {
 
   /** The link whose room `rejoin` joins. */
   get rememberedLink(): string | undefined {
-    return this.room.file.remembered?.link
+    return this.room.link
   }
 
   /** For `open`, and not for tools: joins the room of the remembered link in the background. */
   rejoin(): void {
-    this.moves.rejoin()
+    this.room.open()
   }
 
   /** For tests and tools. The peer is replaced after a recovery or a full disk. */
@@ -352,6 +351,11 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(this.gate.during(dropping))
   }
 
+  /** Every request asks, also before the constructor has ended. */
+  private get awaitsRoom(): boolean {
+    return this.staging?.copy !== undefined && this.room.fate === 'wait'
+  }
+
   private get store(): Store {
     return this.life.store
   }
@@ -419,7 +423,7 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   join(options: CoreJoin): Promise<void> {
-    const join = (): Promise<void> => this.compress.during(options.compress, () => this.moves.join(options))
+    const join = (): Promise<void> => this.compress.during(options.compress, () => this.room.join(options))
     const joining = this.replicaGuard.unlessReplica(join).catch(error => {
       // The caller may read the status before the peer has announced its change.
       if (this.closed === undefined) this.statusFeed.onChange()
@@ -436,13 +440,11 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   share(options: CoreShare): Promise<string> {
-    return this.replicaGuard.unlessReplica(() =>
-      this.compress.during(options.compress, () => this.moves.share(options)),
-    )
+    return this.replicaGuard.unlessReplica(() => this.compress.during(options.compress, () => this.room.share(options)))
   }
 
   move(options: CoreMove): Promise<string> {
-    return this.replicaGuard.inOrder(() => this.moves.move(options))
+    return this.replicaGuard.inOrder(() => this.room.move(options))
   }
 
   private enter(options: CoreJoin): Promise<void> {
@@ -473,9 +475,10 @@ export class LocalCore extends LocalSpace implements Core {
     })
   }
 
-  async leave(): Promise<void> {
+  async leave(cancelled?: string): Promise<void> {
     const before = membershipOf(this.peer.id, this.peer.progress().raft)
-    await this.replicaGuard.inOrder(() => this.moves.leave())
+    await this.replicaGuard.inOrder(() => this.room.leave(cancelled))
+    if (cancelled !== undefined && this.room.isInRoom) return
     const { id, raft } = this.peer.progress()
     const voters = votersOf(raft.configuration)
     // A hand-over may have stopped halfway. After a complete one, this peer has voted for its heir.
@@ -555,7 +558,7 @@ export class LocalCore extends LocalSpace implements Core {
 
   async recover(): Promise<readonly Uint8Array[]> {
     // The new cluster would be open to the old link.
-    if (this.peer.lockout.isSealed && this.room.stay !== undefined) throw new HarmonyError('VALIDATION', roomHasMoved)
+    if (this.peer.lockout.isSealed && this.room.isInRoom) throw new HarmonyError('VALIDATION', roomHasMoved)
     return outcome<readonly Uint8Array[]>(done => {
       this.life.recover(result => done(result instanceof HarmonyError ? result : result.lostSpaces))
     })
@@ -663,7 +666,6 @@ export class LocalCore extends LocalSpace implements Core {
   private onChange(): void {
     this.showState()
     this.room.onChange()
-    this.moves.onChange()
     this.compress.onChange()
     this.staging.refresh()
     this.statusFeed.onChange()

@@ -1,6 +1,6 @@
 /**
  * A log file of records beside a peer's store, for what outlasts the store's data: the link of its
- * room (`room.ts`), and data that wait for a merge (`merge/staging-file.ts`).
+ * room (`room/link-file.ts`), and data that wait for a merge (`merge/staging-file.ts`).
  *
  *   record   u32 length | u32 CRC-32C of the content, continued from the record's offset | content
  *   first    u8 format | salt, if the store is encrypted

@@ -227,7 +227,7 @@ class Service {
     if (state.type !== 'serving') throw new HarmonyError('VALIDATION', 'call open first')
     const { core, room, refused } = state.opened
     if (refused?.methods.includes(name)) throw new HarmonyError('VALIDATION', refused.message)
-    if (name === 'leave') return (room ?? core).leave()
+    if (name === 'leave') return (room ?? core).leave(typeof args[0] === 'string' ? args[0] : undefined)
     if (name !== 'join') return state.holdings.call(space, name, args)
     const [options, signaling] = args as [CoreJoin, number | undefined]
     const ownSignaling = signaling === undefined ? undefined : signalingBehind(this.port, signaling)

@@ -1,7 +1,7 @@
 /**
  * The room of a database that tabs share, in the holder. No secret is stored, so each tab learns
  * the room from the holder, and tells it to the next one. A link is the exception: the store
- * remembers it (`peer-core/room.ts`).
+ * remembers it (`peer-core/room/`).
  *
  * RPC6  A `join` of the same room with the same secret gets the answer of the first one. Any other
  *       is refused with VALIDATION.
@@ -99,8 +99,10 @@ export class SharedRoom {
     this.tell(known)
   }
 
-  async leave(): Promise<void> {
-    await Promise.all([this.forget(), this.core.leave()])
+  /** As `Joining.leave`. */
+  async leave(cancelled?: string): Promise<void> {
+    const isOther = cancelled !== undefined && !isSame(cancelled, this.desired?.join.room ?? '')
+    await Promise.all([isOther || this.forget(), this.core.leave(cancelled)])
   }
 
   private enter(join: CoreJoin): DesiredRoom {

@@ -263,17 +263,19 @@ async function chooseLargePhoto(selector: string): Promise<number> {
   return chosen.files[0]!.size
 }
 
+const slowly = { timeout: 180_000, intervals: [250] }
+const progressOf = (tab: Tab) => tab.run(() => document.querySelector('progress')?.position ?? 0)
+
+async function picture(tab: Tab, path: string): Promise<void> {
+  for (const width of [1200, 375]) writeFileSync(`${path}-${width}.png`, await tab.picture(width))
+}
+
 test('a photo of 3 MB goes up a slow line over three reloads @deep @once', async ({ app, newDevice, newTab }, info) => {
   test.skip(info.project.name !== 'apps-chromium', 'it takes minutes, and does not depend on the engine')
   test.slow()
   await app.start()
   const [phone, laptop] = [await newDevice(), await newDevice()]
   const tab = await newTab(phone.url)
-  const slowly = { timeout: 180_000, intervals: [250] }
-  const progressOf = (of: Tab) => of.run(() => document.querySelector('progress')?.position ?? 0)
-  const picture = async (of: Tab, name: string) => {
-    for (const width of [1200, 375]) writeFileSync(info.outputPath(`${name}-${width}.png`), await of.picture(width))
-  }
   const all = ['Lisbon']
   await write(tab, 'Lisbon')
   const link = await linkOf(tab)
@@ -292,7 +294,7 @@ test('a photo of 3 MB goes up a slow line over three reloads @deep @once', async
     all.unshift(`Note ${reload}`)
     await titles(tab, ...all)
     await expect.poll(() => progressOf(tab), slowly).toBeGreaterThan(reload / 5)
-    await picture(tab, `before-reload-${reload}`)
+    await picture(tab, info.outputPath(`before-reload-${reload}`))
     await tab.reload()
     await titles(tab, ...all)
     await shows(tab, '.note img', '')
@@ -308,12 +310,82 @@ test('a photo of 3 MB goes up a slow line over three reloads @deep @once', async
   const other = await newTab(laptop.url + link)
   await other.press('Sync both')
   await expect.poll(() => progressOf(other), slowly).toBeGreaterThan(0)
-  await picture(other, 'first-sync')
+  await picture(other, info.outputPath('first-sync'))
   await expect.poll(() => other.texts('.note strong'), slowly).toEqual(all)
   await expect
     .poll(() => other.run(() => document.querySelector<HTMLImageElement>('.note img')?.naturalWidth))
     .toBe(1100)
   expectNothingUncaught(tab, other)
+})
+
+test('a phone follows a move of 3 MB over a cut line, a cancel and two reloads @deep @once', async ({
+  app,
+  newDevice,
+  newTab,
+}, info) => {
+  test.skip(info.project.name !== 'apps-chromium', 'it takes minutes, and does not depend on the engine')
+  test.slow()
+  await app.start()
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  await write(first, 'Lisbon')
+  await first.press('Lisbon')
+  await shows(first, 'dialog .primary', 'Done')
+  await first.run(chooseLargePhoto, labelled('Photo'))
+  await first.press('Done')
+  const tab = await newTab(phone.url + (await linkOf(first)))
+  await tab.press('Sync both')
+  await shows(tab, '.note img', '')
+  await isStored(tab)
+  await first.run(() => void Object.assign(window, { confirm: () => true }))
+  await first.press('Sync to my phone')
+  await first.press('I have lost a device')
+  await shows(first, 'dialog h2', expect.stringContaining('Open this new address'))
+  await first.press('Done')
+  const link = await linkOf(first)
+  await status(first, 'Synced')
+  await first.close()
+  await shows(tab, '.trouble p', expect.stringContaining('new address'))
+
+  const all = ['Lisbon']
+  /** The page notes each moment at which it has no note to show. */
+  const watch = () =>
+    tab.run(() => {
+      const look = () => document.querySelector('.note') ?? sessionStorage.setItem('empty', 'yes')
+      new MutationObserver(look).observe(document.body, { childList: true, subtree: true })
+    })
+  const goesOn = async (name: string) => {
+    await titles(tab, ...all)
+    await shows(tab, '.note img', '')
+    await watch()
+    await write(tab, name)
+    all.unshift(name)
+    await titles(tab, ...all)
+    await picture(tab, info.outputPath(name))
+  }
+  await goesOn('Sealed')
+  // The link has the address of the laptop's line.
+  laptop.shape = { roundTripMs: 300, bytesPerMs: 30 }
+  await tab.run(hash => location.assign(hash), link)
+  await tab.press('Sync both')
+  await expect.poll(() => progressOf(tab), slowly).toBeGreaterThan(0.1)
+  await picture(tab, info.outputPath('Switching'))
+  for (const line of [laptop, phone]) line.cut()
+  await tab.press('Not now')
+  await goesOn('Cancelled')
+  await tab.reload()
+  await goesOn('Offline')
+  laptop.mend()
+  await reconnect(phone, tab)
+  await expect.poll(() => progressOf(tab), slowly).toBeGreaterThan(0.4)
+  await tab.reload()
+  await goesOn('Reloaded')
+  await expect.poll(() => tab.texts('[role=status]'), slowly).toEqual(['Synced'])
+  await picture(tab, info.outputPath('Synced'))
+  expect(await tab.run(() => sessionStorage.getItem('empty'))).toBeNull()
+  laptop.shape = undefined
+  await titles(await newTab(laptop.url), ...all)
+  expectNothingUncaught(first, tab)
 })
 
 test('it compiles against the packed types @once', ({ app }) => {

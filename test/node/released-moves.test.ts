@@ -1,7 +1,7 @@
 /** Rooms that a release has sealed and moved continue, and so do the devices between them. */
 import { describe, expect, test } from 'vitest'
 import { decodeLink } from '../../src/core-ports/link.ts'
-import { draftsOfEditing, editedNotes, firstNotes, noteOf, photoBytes, sunset } from '../released/album.ts'
+import { draftsOfEditing, editedNotes, firstNotes, noteOf, sunset } from '../released/album.ts'
 import { untilWitnessIs } from '../released/board-site.ts'
 import { releasesWith } from '../released/fixture.ts'
 import type { StoredMoves } from '../released/make-moves.ts'
@@ -46,15 +46,13 @@ describe.each(releasesWith('moves'))('a move of release %s', release => {
     expect(db.cluster.status().merge).toBeUndefined()
   })
 
-  // Release 0.5 has dropped this device's link. Only what it gets from the room is required here.
-  test('a device whose switch was cancelled gets the notes of the new room with another join', async () => {
+  // Release 0.5 has dropped this device's link.
+  test('a device whose switch was cancelled shows its former notes, and finishes with another join', async () => {
     const { site, newLink } = await started()
     const db = await site.openPeer('cancelled')
-    await db.cluster.join(newLink, { onConflict: 'merge' })
-    await db.draft.notes.insert(noteOf('new')).committed
-    const { notes } = db.collections
-    expect(await notes.getMany(['beach', 'later', 'new'])).toEqual([noteOf('beach'), later, noteOf('new')])
-    expect((await notes.get('sunset'))?.photo?.size).toBe(photoBytes)
+    await expectShown(db, [...editedNotes, sunset], draftsOfEditing)
+    await db.cluster.join(newLink)
+    await expectCommitted(db, [...editedNotes, sunset, later])
   })
 
   test('a move that has not sealed its room yet goes on without a call', async () => {

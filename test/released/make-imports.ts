@@ -39,7 +39,7 @@ export async function makeImports(site: AlbumSite): Promise<StoredImports> {
   return { file }
 }
 
-async function backupOf(db: Album): Promise<StoredImports['file']> {
+export async function backupOf(db: Album): Promise<StoredImports['file']> {
   await db.collections.notes.insertMany(importedNotes)
   const puts = Array.from({ length: importedRows }, (_, n) => ({ type: 'put' as const, key: ['row', n], value: n }))
   while (puts.length > 0) await db.batch(puts.splice(0, commitRowsMax / 2))

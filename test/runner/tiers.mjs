@@ -18,7 +18,7 @@ export const split = {
       missing-quorum move moving-adopters offline-apps old-* own-tests pipelined-writes pitfalls plans prepared
       prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
       rules screen servers share shared-tabs shared-tabs-writes slow-* snapshot* spaces successors survivors
-      suspended tab-* tabs three-way-merge timers totals trace traffic transactions unreachable upgrades
+      suspended switch tab-* tabs three-way-merge timers totals trace traffic transactions unreachable upgrades
       verify-backup watch-all watches witness witness-cases witness-forgeries witness-limits witness-moves
       witness-released witness-round-trips`,
   },
@@ -37,7 +37,7 @@ export const split = {
     extended: `
       *mutations bench/storage checkers/list-append collections/many collections/query-phases
       collections/sorted-model collections/words-spellings database/backup database/contended-keys
-      demo/city-records drafts/life/exploration drafts/schema-changes life/exploration mesh/nostr
+      demo/city-records drafts/life/exploration drafts/schema-changes life/exploration mesh/nostr room/exploration
       platform/store-place simulation/diagram storage/page-store-damage storage/shared-writer sync/machine`,
   },
   conformance: { extended: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
@@ -60,7 +60,7 @@ export const gated = {
   simulation: 'backup-damage lifetime-plans merge-staging *released share',
   node: `
     released-app released-board released-fields released-imports released-moves released-operators
-    released-peers released-shop released-uploads released-witness`,
+    released-peers released-shop released-switches released-uploads released-witness`,
   browser: 'released*',
   firefox: 'manual storage tabs',
   webkit: 'manual storage tabs',

@@ -1,4 +1,4 @@
-/** Rooms by link: the INVITE rules of `peer-core/room.ts`. */
+/** Rooms by link: the INVITE rules of `peer-core/room/`. */
 
 import { expect, test, vi } from 'vitest'
 import { coreOf } from '../../platform/simulation/cluster.ts'
@@ -10,7 +10,7 @@ import { HarmonyError } from '../../src/base/errors.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
-import { LinkFile } from '../../src/peer-core/link-file.ts'
+import { LinkFile } from '../../src/peer-core/room/link-file.ts'
 
 const via = 'wss://app.example/signal'
 
@@ -252,7 +252,7 @@ test('a remembered option that this version lacks is reported, and the data open
   const events: DatabaseEvent[] = []
   const { cluster, laptop, link } = await shared('newer option', { onEvent: event => events.push(event) })
   const remembered = { link, future: true }
-  await cluster.run(new LinkFile(cluster.world.process('laptop').directory).save(remembered))
+  await cluster.run(new LinkFile(cluster.world.process('laptop').directory).save({ remembered }))
   laptop.crash()
   const db = await laptop.open()
   expect(await cluster.run(db.get('note'))).toBe('milk')

@@ -307,8 +307,11 @@ async function turnsUntil(w: World, device: SimulatedPeer, isDone: () => boolean
 test.each(['first', 'next'])('case 9: the upload of the %s snapshot goes on in each turn', async which => {
   const w = await witnessWorld(which, { witness: false })
   await fill(w, keys)
-  if (which === 'first') await w.run(w.laptop.db.cluster.share({ via, witness: true }))
-  else {
+  if (which === 'first') {
+    // The upload may begin before the call has returned.
+    w.cluster.shape('laptop', line)
+    await w.run(w.laptop.db.cluster.share({ via, witness: true }))
+  } else {
     await w.run(w.laptop.db.cluster.setWitness(true))
     await w.cluster.advance(1000)
     while (insideOf(w.laptop)!.witness.isIdle) await fill(w, 1)

@@ -1,7 +1,7 @@
 /** Syncing with other devices. The notes themselves need no change for it. */
 import type { HarmonyError } from 'harmonydb'
 import { useCluster, useLive } from 'harmonydb/react'
-import { useEffect, useState } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { renderSVG } from 'uqr'
 import { Dialog } from './dialog.tsx'
 import type { Db } from './schema.ts'
@@ -106,6 +106,7 @@ const linkInAddress = () => (location.hash.includes('#hl1_') ? location.hash : '
 export function Invitation({ db }: { db: Db }) {
   const [link, setLink] = useState(linkInAddress)
   const [news, setNews] = useState('')
+  const joining = useRef<AbortController>(undefined)
   // A link that is opened in this tab loads no new page.
   useEffect(() => {
     const look = () => setLink(linkInAddress())
@@ -113,13 +114,16 @@ export function Invitation({ db }: { db: Db }) {
     return () => removeEventListener('hashchange', look)
   }, [])
   const close = () => {
+    joining.current?.abort()
     history.replaceState(null, '', location.pathname)
     setLink('')
     setNews('')
   }
   const join = () => {
     setNews('Looking for your notes…')
-    joinWithNotes(db, link).then(close, error => setNews(error.message))
+    joining.current = new AbortController()
+    const { signal } = joining.current
+    joinWithNotes(db, link, signal).then(close, error => signal.aborted || setNews(error.message))
   }
   if (link === '') return null
   return (
@@ -139,10 +143,10 @@ export function Invitation({ db }: { db: Db }) {
   )
 }
 
-async function joinWithNotes({ cluster }: Db, link: string) {
+async function joinWithNotes({ cluster }: Db, link: string, signal: AbortSignal) {
   const isShared = cluster.status().room !== undefined
   try {
-    await cluster.join(link, { onConflict: isShared ? 'fail' : 'merge' })
+    await cluster.join(link, { onConflict: isShared ? 'fail' : 'merge', signal })
   } catch (error) {
     const { code, message } = error as HarmonyError
     if (isShared && code === 'ROOM_CONFLICT') {
@@ -151,7 +155,7 @@ async function joinWithNotes({ cluster }: Db, link: string) {
       if (!confirm('This device syncs under another address. Switch to the new one?')) throw error
       await cluster.leave()
     } else throw error
-    await cluster.join(link, { onConflict: 'merge' })
+    await cluster.join(link, { onConflict: 'merge', signal })
   }
 }
 

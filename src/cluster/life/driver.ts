@@ -51,6 +51,8 @@ export interface LifeOptions extends PeerOptions {
   readonly stageData?: (job: 'saving' | 'following', done: Done) => void
   /** See `View`. */
   readonly hasStagedData?: () => boolean
+  /** See `PeerHost`. */
+  readonly awaitsRoom?: () => boolean
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
   /** A forked peer has given up its history for that of the room. */
@@ -388,6 +390,7 @@ export class Life {
       state: () => this.state,
       // After damage, a part may be in the room already, and only the room knows which.
       hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
+      awaitsRoom: () => this.options.awaitsRoom?.() === true,
       // Within the peer's constructor, the machine cannot look at it yet.
       onView: () =>
         this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),

@@ -23,6 +23,8 @@ export interface Vitals {
   isRestored(): boolean
   /** The superblock says so. */
   hasLeftHome(): boolean
+  /** The store was dropped for a room, and has received none of its data. */
+  lacksData(): boolean
   membership(): Membership
   /** A leader was known a moment ago. */
   isElecting(): boolean
@@ -51,6 +53,7 @@ export function absence(state: State, vitals: Vitals): HarmonyError | undefined 
 
 /** The Raft group of a peer that has left gets no ticks, so the peer first applies its log. */
 function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
+  if ((desired.type === 'none' || desired.type === 'left') && vitals.lacksData()) return true
   const isRestarted = desired.type === 'none' && vitals.hasLeftHome()
   if ((desired.type !== 'left' && !isRestarted) || roomPhaseIn(phase) !== undefined || !vitals.isRestored())
     return false
@@ -61,10 +64,11 @@ function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
 
 /**
  * A newcomer that was told not to found the room commits and confirms nothing, if it would give up
- * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer.
+ * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer, or
+ * one whose empty store would answer for the data that it has had.
  */
-export function holdsRequests(state: State, { hasData, isForked }: Vitals): boolean {
-  if (isForked()) return true
+export function holdsRequests(state: State, { hasData, isForked, lacksData }: Vitals): boolean {
+  if (isForked() || (lacksData() && standingIn(state.phase) !== 'member')) return true
   const visit = seekingVisit(state)
   return visit !== undefined && (!hasData() || visit.desired.options.onConflict === 'discard-local')
 }

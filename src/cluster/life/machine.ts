@@ -507,9 +507,11 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
     case 'following': {
       const { view } = machine
       if (!isStillWanted(machine, job.from) || successorOnWitness(view) !== job.into) return go(machine, job.from)
-      // The room has all but the items of an unfinished merge, so only these need the copy.
-      if (error !== undefined && view.hasStagedData) return saveLater(machine, job.from, error)
-      return giveUpData(machine, job.into)
+      // Damaged data cannot be copied, and the room has all but the items of an unfinished merge.
+      const mayDrop = error?.code === 'CORRUPT' || job.from.visit.desired.options.onConflict === 'discard-local'
+      if (error === undefined || (mayDrop && !view.hasStagedData)) return giveUpData(machine, job.into)
+      if (isWaiting(machine, 'join')) return reportObstacle(machine, job.from, 'not saved', error, true)
+      return saveLater(machine, job.from, error)
     }
     case 'replacing':
       if (job.what === 'history') return go(machine, job.next)

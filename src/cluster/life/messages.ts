@@ -19,6 +19,9 @@ export const closedWhileJoining = (): HarmonyError =>
 export const leftWhileJoining = (): HarmonyError =>
   new HarmonyError('ABORTED', 'this peer left the room while it was joining; to return, call cluster.join again')
 
+export const leftWhileMoving = (): HarmonyError =>
+  new HarmonyError('ABORTED', 'this peer left the room while moving it')
+
 export const inRoomAlready = (room: string): HarmonyError =>
   new HarmonyError('VALIDATION', `this peer is in the room "${room}" already; leave it before you join another`)
 

@@ -54,6 +54,8 @@ export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 
   /** The peer is a member of its room, and has a leader. */
   isWorking(): boolean
   isArriving(): boolean
+  /** The data of the peer are those of another room. */
+  isStranger(): boolean
   guarded(run: () => void): void
   forked(isRedundant: () => boolean): void
   onSameId(): void
@@ -157,7 +159,11 @@ export class WitnessClient {
         cause: 'this peer has not joined the room of its witness',
       }
     const { server, host } = this
-    const found = findingOf(server?.state ?? { type: 'none' }, host.cluster(), host.replica())
+    const state = server?.state ?? { type: 'none' }
+    const found = findingOf(state, host.cluster(), host.replica())
+    // A copy that was made of this room has no claim to its log.
+    if (found.type === 'vacant' && manifestIn(server!.report) && host.isStranger())
+      return findingOf(state, host.cluster(), undefined)
     return found.type === 'vacant' && server!.precedesVoter ? pending : found
   }
 

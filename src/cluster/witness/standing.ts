@@ -32,6 +32,10 @@ interface Facts {
 const refill =
   'This device keeps its data. Call cluster.recover on the device with the newest data to refill the witness'
 const follow = "join with onConflict: 'merge' or 'discard-local' to go on from the data of the witness"
+const choose =
+  "This device keeps its data. To keep both sides, join with onConflict: 'merge'. To discard what only the witness has, call cluster.recover or cluster.move({ force: true }) on the device with the newest data"
+const makeSpace =
+  'Keep this device, because the witness lacks its data until there is space. After a move, the operator can free that of the sealed room with harmonydb witness delete'
 export const witnessIsFull =
   'the witness has no space for more data of this room: delete some, or have its limits raised'
 
@@ -48,11 +52,10 @@ export function standingOf({ replica, finding, stage, votes, declined, ...facts 
   const lost = isVoter ? 'lost' : 'refused'
   const { type, cause: explanation, code = 'ROOM_CONFLICT' } = finding
   if (type === 'removed' || (witness?.isLeaving && !isVoter)) return { status: undefined, explanation }
-  if (facts.isForked)
-    return { status: 'lost', explanation: `this device has another history than its room. ${refill}, or ${follow}` }
+  if (facts.isForked) return { status: 'lost', explanation: `this device has another history than its room. ${choose}` }
   if (stage instanceof HarmonyError) {
     if (stage.code === 'VERSION_MISMATCH') return problem('refused', stage.code, stage.message)
-    return problem('lost', stage.code, `${stage.message}. ${refill}${stage.code === 'CORRUPT' ? '' : `, or ${follow}`}`)
+    return problem('lost', stage.code, `${stage.message}. ${stage.code === 'CORRUPT' ? refill : choose}`)
   }
   if (type === 'refused') return problem('refused', code, explanation)
   // The life machine follows that recovery, or reports the conflict.
@@ -68,7 +71,10 @@ export function standingOf({ replica, finding, stage, votes, declined, ...facts 
     }
   const outlook = isSoleVoter || facts.isDownloading || (votes && !isVoter) ? 'soon' : undefined
   if (!isVoter && declined?.code === 'FORBIDDEN') return problem('refused', 'QUOTA', declined.message)
-  if (!isVoter && declined?.code === 'QUOTA') return problem('full', 'QUOTA', declined.message)
+  if (!isVoter && declined?.code === 'QUOTA') {
+    const isReplacing = witness !== undefined && witness.predecessors.length > 0
+    return problem('full', 'QUOTA', isReplacing ? `${declined.message}. ${makeSpace}` : declined.message)
+  }
   if (type === 'full' || facts.isFull) return { status: 'full', explanation: witnessIsFull, outlook }
   const isDone = isSoleVoter && replica.isWitnessed && votes && stage === 'current'
   return {

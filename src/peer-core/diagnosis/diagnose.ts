@@ -13,7 +13,7 @@ import { explainLostVote, wayOut } from '../../cluster/refusals.ts'
 import type { CoreJoin } from '../../core-ports/ports.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import type { Platform, Rendezvous } from '../../platform.ts'
-import { underAllNames } from '../room-names.ts'
+import { underAllNames } from '../room/names.ts'
 import { checkCandidates } from './candidates.ts'
 import { checkPeers } from './peers.ts'
 

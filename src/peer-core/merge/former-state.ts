@@ -5,10 +5,14 @@
 import { compareBytes, keySuccessor } from '../../base/bytes.ts'
 import { index, timestamp } from '../../base/ids.ts'
 import { partitionPoint } from '../../base/search.ts'
+import { EntryPacker } from '../../core-ports/entries.ts'
 import type { Item } from '../../core-ports/merge-batch.ts'
+import type { OwnState } from '../../core-ports/own-batches.ts'
 import type { Completion } from '../../platform.ts'
 import { StoredValues, versionOf } from '../../raft-group/versioned.ts'
 import type { EngineSnapshot, Row, View } from '../../storage/engine.ts'
+import { readFrom } from '../outcome.ts'
+import { entriesOf, pageOf } from '../page-read.ts'
 
 export interface FormerPage {
   /** Its offset in the file. */
@@ -81,6 +85,19 @@ export class FormerState implements EngineSnapshot {
         if (this.cache.size > cachedPagesMax) this.cache.delete(this.cache.keys().next().value!)
       }
     }
+  }
+}
+
+/** For the readers of a merge. A former state never changes, so its snapshot needs no name. */
+export function savedStateOf(name: Uint8Array, state: FormerState): OwnState {
+  const packer = new EntryPacker()
+  return {
+    name,
+    snapshot: { name: '', version: '' },
+    core: {
+      getMany: keys => readFrom(state, entriesOf(packer, keys)),
+      scan: async request => ({ ...(await readFrom(state, pageOf(packer, request))), snapshot: '' }),
+    },
   }
 }
 

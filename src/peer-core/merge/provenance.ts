@@ -15,6 +15,7 @@ import {
   type Divergence,
   forkPoint,
   historyUpTo,
+  lacksEndOf,
   type Provenance,
   readBranches,
 } from '../../core-ports/merge-branch.ts'
@@ -83,6 +84,10 @@ export function divergenceOf(peer: Peer, { isForked, ...branch }: SpaceBranch, l
   const shared = branch.histories.map(history => forkPoint(history, isReused ? room.slice(0, -1) : room))
   return { ...branch, shared, hasNotes: true }
 }
+
+/** SEAL7. @param latest As for `divergenceOf`. */
+export const lacksCommitsOf = (peer: Peer, { space, histories }: SpaceBranch, latest: number): boolean =>
+  lacksEndOf(histories[0]!, replicaOf(peer, space)?.epochs ?? [], latest)
 
 /** FORK6. The present epoch proves nothing, because the row may lie beyond its last commit. */
 export function unknownTo(peer: Peer, space: Uint8Array, items: readonly Item[]): readonly Item[] {

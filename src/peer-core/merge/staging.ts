@@ -15,7 +15,10 @@
  * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
  *       reads while no batch can be added. That ends early if the merge stalls despite a quorum.
  * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
- *       It shows it until it is a member again, also after a restart.
+ *       It shows it until it is a member again, also after a restart. If it ends up in another
+ *       cluster, the rows of that state become the items.
+ *
+ * `room/machine.ts` decides whether the file waits, is added, or is deleted.
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
@@ -26,9 +29,7 @@ import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
-import { latestVersion } from '../../core-ports/latest-version.ts'
 import type { MergeBatch, PlacedBatch, RejectedItem } from '../../core-ports/merge-batch.ts'
-import { type Divergence, isShared } from '../../core-ports/merge-branch.ts'
 import { watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { formerPages, type OwnState, ownBatches, prefixIn } from '../../core-ports/own-batches.ts'
@@ -37,10 +38,13 @@ import { releaseStates, takeStates } from '../../core-ports/space-snapshots.ts'
 import { mergeNumberOf } from '../../peer-files/files.ts'
 import { randomId } from '../../peer-files/store.ts'
 import type { Cancel, Directory, Random } from '../../platform.ts'
+import { isContradicted, unprovenCommits } from '../move/history-end.ts'
 import { TaskQueue } from '../record-file.ts'
+import type { Room } from '../room/driver.ts'
 import type { WriteGate } from '../write-gate.ts'
-import { FormerState, finderIn } from './former-state.ts'
-import { branchOf, divergenceOf, unknownTo } from './provenance.ts'
+import { Comparison } from './comparison.ts'
+import { FormerState, finderIn, savedStateOf } from './former-state.ts'
+import { branchOf } from './provenance.ts'
 import { type Contents, StagingFile } from './staging-file.ts'
 
 export interface StagingHost {
@@ -49,15 +53,15 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  isFollowingFrom(origin: string | undefined): boolean
+  readonly room: Pick<Room, 'fate' | 'needsProof'>
   onChange(): void
   report(error: HarmonyError): void
 }
 
 /** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
 const stalledMs = 30_000
-/** The watermark after the deletions of a three-way merge. */
-const endOffset = Number.MAX_SAFE_INTEGER
+const leftBehind =
+  'this device had changes that the moved room lacks, and a lost device may have made them. They were not brought along: cluster.conflicts() lists them'
 
 export class Staging {
   private readonly host: StagingHost
@@ -81,18 +85,15 @@ export class Staging {
     return this.files.filter(({ origin }) => origin !== this.host.life.peer.cluster).at(-1)
   }
 
-  /** The data wait for the room to which theirs has moved, and are added nowhere else. */
-  get followsMove(): boolean {
-    return this.host.isFollowingFrom(this.current?.origin)
+  /** The file of an unfinished merge. */
+  get copy(): StagingFile | undefined {
+    const file = this.files.length === 0 ? undefined : this.current
+    return file?.origin ? file : undefined
   }
 
   /** Whether items have yet to be added. */
   get hasItems(): boolean {
-    return this.isUnfinished && !this.current!.isRedundant
-  }
-
-  private get isUnfinished(): boolean {
-    return this.files.length > 0 && Boolean(this.current?.origin)
+    return this.copy?.isRedundant === false
   }
 
   /** The peer has its data back, and still looks for the room to merge them (ROOM14). */
@@ -115,8 +116,8 @@ export class Staging {
   /** A newcomer adds items only to a cluster of its own: it may drop any other without a copy. */
   get state(): ClusterStatus['merge'] {
     if (this.host.gate.isShut) return 'waiting'
-    if (!this.isUnfinished) return this.isSetBack ? 'waiting' : undefined
-    if (this.followsMove) return 'waiting'
+    if (this.copy === undefined) return this.isSetBack ? 'waiting' : undefined
+    if (this.host.room.fate === 'wait') return 'waiting'
     const { desired, phase } = this.host.life.current
     if (this.isAlone && !this.isDiscarding && this.hasItems) return 'adding'
     return phase.type === 'member' || (phase.type === 'outside' && desired.type !== 'room') ? 'adding' : 'waiting'
@@ -203,7 +204,7 @@ export class Staging {
    * @param done Drops the data, unless it gets an error, or the join has ended meanwhile.
    */
   stageData(job: 'saving' | 'following', done: (error: unknown) => void): void {
-    const { gate, life, onChange } = this.host
+    const { gate, life, room, onChange } = this.host
     const drained = gate.shut()
     onChange()
     const end = (error: unknown): void => {
@@ -213,9 +214,10 @@ export class Staging {
     }
     void this.queue.run(async () => {
       if (job === 'saving' && this.isDiscarding) return this.keepOnly(undefined).then(end, end)
+      if (job === 'saving' && room.needsProof && isContradicted(life.peer)) return end(unprovenCommits())
       const origin = life.peer.cluster
       const isRedundant = job === 'following' && !this.hasItems
-      const copy = (): Promise<StagingFile> => this.copy(origin, isRedundant)
+      const copy = (): Promise<StagingFile> => this.makeCopy(origin, isRedundant)
       // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
       const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
       const file = await (isRedundant ? copy() : drained.then(copy)).catch(again).catch(error => void end(error))
@@ -227,7 +229,7 @@ export class Staging {
     })
   }
 
-  private async copy(origin: string, isRedundant: boolean): Promise<StagingFile> {
+  private async makeCopy(origin: string, isRedundant: boolean): Promise<StagingFile> {
     const { core, life } = this.host
     const before = this.current
     await this.keepOnly(before)
@@ -265,13 +267,23 @@ export class Staging {
     return this.queue.run(async () => {
       const { current } = this
       if (current?.id !== id || current.origin === '') return undefined
+      const { core, life, room } = this.host
+      const { fate } = room
+      // The device has left its room since the caller has looked.
+      if (fate === 'wait') return undefined
       this.refresh(from)
-      const batch = (await this.nextUnknown(current, from)) ?? (await this.lastBatch(current, from))
-      if (batch !== undefined) return batch
+      if (current.isRedundant && fate === 'add') return this.makeItemsOfPages(current)
+      if (fate !== 'delete') {
+        const comparison = new Comparison({ core, life, isAlone: this.isAlone }, current, fate === 'prove')
+        const batch = await comparison.nextBatch(from)
+        if (batch !== undefined) return batch
+      }
       this.addedTo = this.host.life.peer.cluster
       // An older file would count again without this one.
       await this.keepOnly(current)
       const hasConflicts = (await current.conflicts(0)) !== undefined
+      // The caller of such a join gets no list of conflicts.
+      if (hasConflicts && fate === 'prove') this.host.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
       await this.keepOnly(
         hasConflicts ? await this.write('', { batches: all(at => current.conflicts(at), 0) }) : undefined,
       )
@@ -280,51 +292,20 @@ export class Staging {
     })
   }
 
-  /** FORK6 */
-  private async nextUnknown(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
-    const compared = new Map<string, Divergence | undefined>()
-    for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
-      if (batch.items[0]?.written === undefined) return batch
-      const name = keyText(batch.space)
-      const branch = file.branches.get(name)
-      if (!compared.has(name)) compared.set(name, await this.compare(file, batch.space))
-      const fork = compared.get(name)
-      const items = unknownTo(this.host.life.peer, batch.space, batch.items).filter(
-        ({ written }) => !fork || !isShared(fork, written),
-      )
-      // Also unrelated data have rows of the room, if it has moved during their merge.
-      if (items.length === 0) continue
-      if (branch?.isForked === false && fork === undefined)
-        return { ...batch, items: items.map(item => ({ ...item, written: undefined })) }
-      return { ...batch, items, forks: fork ? [fork] : [] }
+  /** STAGE8. The merge goes on with the new file. */
+  private async makeItemsOfPages(file: StagingFile): Promise<undefined> {
+    const states: OwnState[] = []
+    for (const pages of file.pages.values()) {
+      const { space } = await file.page(pages[0]!.at)
+      states.push(savedStateOf(space, new FormerState(pages, async at => (await file.page(at)).items)))
     }
+    async function* batches(): AsyncGenerator<MergeBatch> {
+      yield* ownBatches(states, readDefaults)
+      yield* all(at => file.conflicts(at), 0)
+    }
+    await this.keepOnly(await this.write(file.origin, { batches: batches(), pages: file.allPages() }))
+    this.host.onChange()
     return undefined
-  }
-
-  /** It stands for the deletions. A tab of 0.4 passes over it. */
-  private async lastBatch(file: StagingFile, from: number): Promise<PlacedBatch | undefined> {
-    if (from === endOffset) return undefined
-    const compared = await Promise.all([...file.branches.values()].map(({ space }) => this.compare(file, space)))
-    const forks = compared.filter(fork => fork !== undefined)
-    const none = new Uint8Array()
-    if (forks.length === 0) return undefined
-    return { space: none, collection: none, source: 0, items: [], at: from, next: endOffset, forks }
-  }
-
-  /** Undefined: the two have no common past. */
-  private async compare(file: StagingFile, space: Uint8Array): Promise<Divergence | undefined> {
-    const { core, life } = this.host
-    const { peer } = life
-    // A replica that is behind lacks the epochs.
-    const latest = await latestVersion(space.length === 0 ? core : core.space(space), readDefaults)
-    if (peer !== life.peer)
-      throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
-    const branch = file.branches.get(keyText(space))
-    if (branch === undefined) return undefined
-    const fork = divergenceOf(peer, { ...branch, isWhole: branch.isWhole && file.isSealed }, latest)
-    // Data that the peer gets back (STAGE6) keep their provenance for the next attempt.
-    const isRelated = this.isAlone || (branch.isForked && space.length === 0) || fork.shared.some(at => at > 0)
-    return isRelated ? fork : undefined
   }
 
   /** As `Merging.mergeLacking`. */

@@ -7,7 +7,7 @@
  */
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
-import { closed } from '../../cluster/life/messages.ts'
+import { closed, leftWhileMoving } from '../../cluster/life/messages.ts'
 import { roomHasMoved, sealRow } from '../../cluster/lockout.ts'
 import { stretchedMs } from '../../cluster/margin.ts'
 import type { Peer } from '../../cluster/peer.ts'
@@ -31,27 +31,28 @@ const notSealed = (code: HarmonyError['code'], cause: string): HarmonyError =>
     `the room was not moved: ${cause}. Try again, or pass force: true to move with the data of this device alone`,
   )
 
-/** A later call may change them. */
-export interface SealOptions {
-  force: boolean
+interface SealOptions {
+  readonly force: boolean
   /** False after a restart: no caller could try again, so the move waits for its network. */
-  isAwaited: boolean
+  readonly isAwaited: boolean
 }
 
 /**
+ * @param options A later call may change them. Undefined: the move was given up.
  * @returns False: with `force`, the room goes on, or this peer lacks a part of its log.
  * @throws ROOM_CONFLICT, NO_QUORUM, VERSION_MISMATCH, ABORTED, CLOSED
  */
-export async function seal(life: Life, rows: Rows, options: SealOptions): Promise<boolean> {
+export async function seal(life: Life, rows: Rows, options: () => SealOptions | undefined): Promise<boolean> {
   const { clientClock: clock } = life
   const asked = new Set<object>()
   let progress = { received: 0, sinceMs: clock.now() }
   for (; ; await pause(clock, lookEveryMs)) {
     const { peer, current } = life
-    const { force, isAwaited } = options
+    const wanted = options()
     if (current.desired.type === 'closed') throw closed()
     if (current.phase.type === 'stopped') throw current.phase.why
-    if (current.desired.type !== 'room') throw new HarmonyError('ABORTED', 'this peer left the room while moving it')
+    if (current.desired.type !== 'room' || wanted === undefined) throw leftWhileMoving()
+    const { force, isAwaited } = wanted
     const { witness } = peer
     const isOnWitness =
       witness.server?.isSealed ||

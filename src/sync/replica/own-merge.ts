@@ -205,7 +205,7 @@ class Pass {
   /** By the text of their keys in the store. */
   readonly deferred = new Map<string, Refusal>()
   private readonly host: OwnMergeHost
-  private readonly states: readonly OwnState[]
+  private readonly states: readonly (OwnState & SavedState)[]
   private readonly final: ReadonlyMap<string, Refusal>
   private readonly merge: MemberMerge | undefined
   private named = 0
@@ -213,7 +213,7 @@ class Pass {
   /** @param final Refusals that become conflicts without another attempt. */
   constructor(
     host: OwnMergeHost,
-    states: readonly OwnState[],
+    states: readonly (OwnState & SavedState)[],
     final: ReadonlyMap<string, Refusal>,
     merge: MemberMerge | undefined,
   ) {

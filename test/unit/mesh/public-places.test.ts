@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { announcedHere } from '../../../platform/browser/tabs/presence.ts'
 import { meetingsOn } from '../../../src/mesh/meeting.ts'
-import { underAllNames } from '../../../src/peer-core/room-names.ts'
+import { underAllNames } from '../../../src/peer-core/room/names.ts'
 import type { Rendezvous } from '../../../src/platform.ts'
 
 const server: Rendezvous = { connect: () => ({ send() {}, close() {} }) }

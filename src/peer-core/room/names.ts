@@ -1,6 +1,6 @@
 /** Meets the peers of a room under all Unicode forms of its name. */
-import { textForms } from '../base/text-forms.ts'
-import type { Rendezvous } from '../platform.ts'
+import { textForms } from '../../base/text-forms.ts'
+import type { Rendezvous } from '../../platform.ts'
 
 const nameLengthMax = 128
 

@@ -1,0 +1,39 @@
+/** SEAL7: where the history of a room has ended for the one to which it has moved. */
+import { HarmonyError } from '../../base/errors.ts'
+import type { Life } from '../../cluster/life/driver.ts'
+import { decodeHome } from '../../cluster/life/home.ts'
+import type { Peer } from '../../cluster/peer.ts'
+import { manifestIn } from '../../cluster/witness/finding.ts'
+import type { FormerRoom } from '../../core-ports/link.ts'
+import { historyUpTo, lacksEndOf } from '../../core-ports/merge-branch.ts'
+
+/** @param isWhole This peer has the sealed log, of which it may not have applied all. */
+export function endOfHistory({ peer, store }: Life, isWhole: boolean): FormerRoom {
+  const { cluster, replica, witness, spaces } = peer
+  const { room = 0 } = decodeHome(store.superblock.home)
+  // The place in space 0 says nothing of later commits in the others.
+  if (replica === undefined || (!isWhole && spaces.directory.spaces.byName.size > 0))
+    return { room, cluster, index: 0, at: 0 }
+  const sealedIndex = (isWhole && witness.server?.report?.state.log?.last.index) || 0
+  return { room, cluster, index: Math.max(sealedIndex, replica.status().commit), at: replica.stateTimestamp }
+}
+
+/** A witness that was put back uses the numbers again, so they can only refuse. */
+export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
+  const end = former.find(({ cluster }) => cluster === peer.cluster)
+  const own = peer.replica?.position()
+  const isWithin = end !== undefined && own !== undefined && (own.index <= end.index || own.at <= end.at)
+  return !isWithin && peer.summary().hasData
+}
+
+/** The witness of the new room has answered, and its epochs show that it lacks a commit. */
+export function isContradicted({ replica, witness }: Peer): boolean {
+  const [own, room] = [replica?.position(), manifestIn(witness.server?.report)?.position]
+  return own !== undefined && room !== undefined && lacksEndOf(historyUpTo(own.epochs, own.at), room.epochs, room.at)
+}
+
+export const unprovenCommits = (): HarmonyError =>
+  new HarmonyError(
+    'ROOM_CONFLICT',
+    "this device has commits that the moved room may lack, and a lost device may have made them: join with onConflict: 'merge' to bring them along, or with 'discard-local'",
+  )

@@ -1,0 +1,37 @@
+/**
+ * The row in which a copy notes that it has split from a room that goes on, by `leave` and `share`.
+ * It is replicated, so every device of the copy has it. No backup or merge carries it.
+ *
+ *   60 000a 02   for each split, the latest last: id128 the room's cluster | id128 the copy's
+ *
+ * FORK10  The two rooms have different users. So a merge from the copy into a room without its last
+ *       split neither deletes nor overwrites.
+ */
+import { decodeIds } from '../../cluster/lockout.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import { rawRows } from '../../core-ports/own-row.ts'
+import type { CoreReadOptions, Data } from '../../core-ports/ports.ts'
+import { changeIds, type Rows } from './rows.ts'
+
+export const splitsRow = Uint8Array.of(0x60, 0, 0x0a, 2)
+const splitsMax = 8
+
+export const noteSplit = (rows: Rows, from: string, copy: string): Promise<void> =>
+  changeIds(rows, splitsRow, ids => (ids.at(-1) === copy ? undefined : [...ids, from, copy].slice(-2 * splitsMax)))
+
+async function splitsIn(rows: Pick<Data, 'getMany'>, read: CoreReadOptions): Promise<readonly string[]> {
+  const [row] = rawRows(await rows.getMany([splitsRow], read))
+  return row === undefined ? [] : decodeIds(row.value)
+}
+
+/** It needs no network. */
+export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string): Promise<boolean> {
+  const ids = await splitsIn(rows, { ...readDefaults, consistency: 'local' })
+  return ids.some((id, at) => at % 2 === 0 && id === cluster)
+}
+
+/** FORK10. @param own The value of the row in the device's data. */
+export async function isApart(own: Uint8Array | undefined, room: Pick<Data, 'getMany'>): Promise<boolean> {
+  const copy = own && decodeIds(own).at(-1)
+  return copy !== undefined && !(await splitsIn(room, readDefaults)).includes(copy)
+}

@@ -1,0 +1,298 @@
+/**
+ * Runs the machine that changes rooms (`machine.ts`). The driver decides nothing: it turns calls
+ * and results into events, and carries out the effects.
+ */
+import { unreachable } from '../../base/assert.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import type { Life } from '../../cluster/life/driver.ts'
+import { decodeHome, roomHash } from '../../cluster/life/home.ts'
+import { closed } from '../../cluster/life/messages.ts'
+import { fatalError } from '../../cluster/refusals.ts'
+import { coreJoin } from '../../core-ports/join-options.ts'
+import { decodeLink, encodeLink, formerOf } from '../../core-ports/link.ts'
+import { invalid } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
+import type { CoreJoin, CoreMove, CoreShare } from '../../core-ports/ports.ts'
+import type { Directory, Platform } from '../../platform.ts'
+import { endOfHistory, isBeyond, unprovenCommits } from '../move/history-end.ts'
+import { recordReturn } from '../move/removal.ts'
+import type { Rows } from '../move/rows.ts'
+import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
+import { hasSplitFrom, noteSplit } from '../move/splits.ts'
+import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
+import { outcome } from '../outcome.ts'
+import { LinkFile } from './link-file.ts'
+import * as machine from './machine.ts'
+import { Stays } from './stay.ts'
+import { viewOf } from './view.ts'
+
+export interface RoomHost extends VisitHost {
+  readonly life: Life
+  readonly directory: Directory
+  readonly platform: Pick<Platform, 'clock' | 'random'>
+  readonly rows: Rows
+  copy(): Omit<machine.Copy, 'isInherited'> | undefined
+  join(join: CoreJoin): Promise<void>
+  leave(): Promise<void>
+  /** For errors that no caller would see. */
+  report(error: HarmonyError): void
+  /** Another device has moved the room. */
+  onMoved(): void
+  /** `fate` or `hasMoved` may have changed. */
+  onChange(): void
+}
+
+type Answer = (result: HarmonyError | string | undefined) => void
+
+const tick: machine.Event = { type: 'tick' }
+
+export class Room {
+  readonly file: LinkFile
+  private readonly host: RoomHost
+  private readonly stays: Stays
+  private readonly view: machine.View
+  private state = machine.initialState
+  /** A queue, so that no effect re-enters the machine. The first event is being handled. */
+  private readonly events: machine.Event[] = []
+  private readonly callers = new Map<machine.CallId, Answer>()
+  private lastCall: machine.CallId = 0
+
+  constructor(host: RoomHost) {
+    this.host = host
+    this.file = new LinkFile(host.directory)
+    this.stays = new Stays({ ...host, report: this.report })
+    this.view = viewOf(host, this.stays)
+  }
+
+  /** The link whose room `open` joins. */
+  get link(): string | undefined {
+    return this.state.links.remembered?.link
+  }
+
+  get isInRoom(): boolean {
+    return this.stays.current !== undefined
+  }
+
+  get hasMoved(): boolean {
+    return machine.hasMoved(this.state, this.view)
+  }
+
+  get fate(): machine.Fate | undefined {
+    return machine.fateOf(this.state.links, this.view)
+  }
+
+  /** The application has not allowed the present switch to bring commits along (SEAL7). */
+  get needsProof(): boolean {
+    return this.view.stay?.onConflict === 'fail' && machine.isSwitching(this.state.links, this.view)
+  }
+
+  /** Only for a link file that exists. */
+  async load(): Promise<void> {
+    this.send({ type: 'loaded', links: await this.file.load() })
+  }
+
+  /** Joins the remembered room in the background. Its problems are events. */
+  open(): void {
+    const { remembered } = this.state.links
+    try {
+      // A later release may have stored an option that this one lacks.
+      if (remembered !== undefined) machine.joinOf(remembered, this.view)
+    } catch (error) {
+      return this.report(error)
+    }
+    this.send({ type: 'open' })
+  }
+
+  async join(join: CoreJoin): Promise<void> {
+    await this.call(id => ({ type: 'join', id, join }))
+  }
+
+  /** @param cancelled The room of a join whose caller has given up. */
+  async leave(cancelled?: string): Promise<void> {
+    await this.call(id => (cancelled === undefined ? { type: 'leave', id } : { type: 'cancel', id, room: cancelled }))
+  }
+
+  share(options: CoreShare): Promise<string> {
+    const id = this.lastCall + 1
+    const cancel = this.host.life.clientClock.after(patienceMs, () => this.send({ type: 'overdue', id }))
+    return this.call(() => ({ type: 'share', id, options })).finally(cancel) as Promise<string>
+  }
+
+  async move(options: CoreMove): Promise<string> {
+    const link = (await this.call(id => ({ type: 'move', id, options })))!
+    // The call has met a move to other addresses.
+    if (options.signaling !== undefined && `${options.signaling}` !== `${decodeLink(link).signaling}`)
+      return this.move(options)
+    // The caller will pass the link on, and may then close this device.
+    const witness = () => this.host.life.peer.witness
+    await this.until(
+      () => witness().standing?.status !== 'joining',
+      () => witness().uploaded !== undefined,
+    )
+    return link
+  }
+
+  /** Called after each change of the peer. */
+  onChange(): void {
+    this.stays.onChange()
+    this.send(tick)
+  }
+
+  private call(make: (id: machine.CallId) => machine.Call): Promise<string | undefined> {
+    return new Promise((resolve, reject) => {
+      this.callers.set(++this.lastCall, result => (result instanceof HarmonyError ? reject(result) : resolve(result)))
+      this.send(make(this.lastCall))
+    })
+  }
+
+  private send(event: machine.Event): void {
+    const { events } = this
+    if (events.push(event) > 1) return
+    for (; events.length > 0; events.shift()) this.host.life.peer.guarded(() => this.handle(events[0]!))
+  }
+
+  private handle(event: machine.Event): void {
+    const before = this.state
+    const [state, effects] = machine.step(before, event, this.view)
+    this.state = state
+    for (const effect of effects) this.run(effect)
+    if (effects.some(({ type }) => type === 'start')) this.events.push(tick)
+    if (state.links !== before.links || state.change?.kind !== before.change?.kind) this.host.onChange()
+  }
+
+  private run(effect: machine.Effect): void {
+    const { host } = this
+    switch (effect.type) {
+      case 'start': {
+        const { job } = effect
+        return void this.work(job).then(
+          sealed => this.send({ type: 'done', job, sealed }),
+          error => this.send({ type: 'done', job, error: fatalError(error) }),
+        )
+      }
+      case 'answer':
+        return this.answer(effect.id, effect.result)
+      case 'pass': {
+        const { id, join } = effect
+        return void this.stays.join(join, (join.link ?? this.link) !== undefined).then(
+          () => this.send({ type: 'passed', id, error: undefined }),
+          error => this.send({ type: 'passed', id, error: fatalError(error) }),
+        )
+      }
+      case 'answerUnlessSplit':
+        return void hasSplitFrom(host.rows, effect.cluster).then(
+          isSplit => this.answer(effect.id, isSplit ? inCopy() : undefined),
+          error => this.answer(effect.id, fatalError(error)),
+        )
+      case 'reseal':
+        return void this.reseal(effect.links, effect.cluster).catch(this.report)
+      case 'report':
+        return this.report(effect.error)
+      case 'dropDecisions':
+        return this.stays.dropDecisions()
+      case 'tellMoved':
+        return host.onMoved()
+      default:
+        unreachable(effect)
+    }
+  }
+
+  private answer(id: machine.CallId, result: HarmonyError | string | undefined): void {
+    this.callers.get(id)!(result)
+    this.callers.delete(id)
+  }
+
+  private async work(job: machine.Job): Promise<machine.Sealed | undefined> {
+    const { host } = this
+    const { life, rows } = host
+    switch (job.type) {
+      case 'store':
+        return void (await this.file.save(job.links))
+      case 'enter':
+        return void (await this.enter(job.join, job.replaces === true))
+      case 'leave':
+        return void (await host.leave())
+      case 'abandon':
+        return void life.peer.lockout.setAbandoned(job.isAbandoned)
+      case 'flush':
+        return outcome<undefined>(done => life.store.wal.flush(done))
+      case 'recover':
+        return void (await outcome(done => life.recover(done)))
+      case 'noteSplit':
+        return void (await noteSplit(rows, job.cluster, life.peer.cluster))
+      case 'compare':
+        await this.until(() => life.peer.progress().raft.applied >= life.peer.progress().raft.commit)
+        if (isBeyond(life.peer, formerOf(job.link))) throw unprovenCommits()
+        return undefined
+      case 'probe':
+        return void (await probeWitness(host, this.visitOf(job.link)))
+      case 'seal': {
+        const isWhole = await seal(life, rows, () => machine.sealOptions(this.state, job))
+        const { former = [], ...room } = decodeLink(job.link)
+        const link = encodeLink({ ...room, former: [endOfHistory(life, isWhole), ...former.slice(1)] })
+        return { link, isOnWitness: life.peer.witness.server?.isSealed === true }
+      }
+      default:
+        return unreachable(job)
+    }
+  }
+
+  private async enter(join: CoreJoin, replaces: boolean): Promise<void> {
+    const { life, rows, leave } = this.host
+    // The search has found its room while the link was stored.
+    if (replaces && machine.isIn(this.view.stay, join) && !this.view.isSearching) return this.stays.join(join, true)
+    const { lockout, id, holdsRequests } = life.peer
+    const home = decodeHome(life.store.superblock.home)
+    // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
+    const isImplied = join.onConflict === 'fail' && machine.isSwitching(this.state.links, this.view)
+    const given = {
+      ...join,
+      keepsSeeking: replaces && holdsRequests,
+      ...(isImplied && { onConflict: 'merge' as const }),
+    }
+    // SEAL3
+    const isBack = home.standing === 'left' && home.room === roomHash(join.room)
+    const isReturning = isBack && join.link !== undefined && join.background !== true
+    if (isReturning) lockout.returning.add(id)
+    try {
+      // INVITE6. The leave and the join are made in one turn, so that no write gets between them.
+      await Promise.all([replaces && leave(), this.stays.enter(join, given)])
+      if (isReturning) await recordReturn(life, rows)
+    } finally {
+      if (isReturning) lockout.returning.delete(id)
+    }
+  }
+
+  /** SEAL9. A server that the room has left may be gone for good, so only the others count. */
+  private async reseal(links: readonly string[], cluster: string): Promise<void> {
+    const present = this.view.stay?.signaling ?? []
+    const visits = links.map(link => this.visitOf(link))
+    const answered = await Promise.all(visits.map(join => sealAgain(this.host, join)))
+    if (visits.every(({ signaling }, n) => answered[n] || !signaling!.some(url => present.includes(url))))
+      this.send({ type: 'resealed', cluster })
+  }
+
+  /** With the options of the stay, which the platform's transport must keep. */
+  private visitOf(link: string): CoreJoin {
+    const { rtc, tcp } = this.view.last ?? {}
+    return { ...coreJoin(link), rtc, tcp }
+  }
+
+  /** Gives up after a while without progress, and without an error. */
+  private async until(isDone: () => boolean, isBusy = () => false): Promise<void> {
+    const { life } = this.host
+    const clock = life.clientClock
+    for (let sinceMs = clock.now(); !isDone() && clock.now() - sinceMs < patienceMs; await pause(clock, lookEveryMs)) {
+      if (life.current.desired.type === 'closed') throw closed()
+      if (isBusy()) sinceMs = clock.now()
+    }
+  }
+
+  private readonly report = (error: unknown): void => {
+    if (!isHarmonyError(error)) throw error
+    if (error.code !== 'CLOSED' && error.code !== 'ABORTED') this.host.report(error)
+  }
+}
+
+const inCopy = (): HarmonyError =>
+  invalid('this peer is in a room that was made from a copy of that one; call cluster.leave() before you join it')

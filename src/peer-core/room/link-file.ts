@@ -1,0 +1,92 @@
+/**
+ * The file `link`: the link of a peer's room, and its options there. Each record is an encoded
+ * value, and the last one counts. Releases before 0.3 ignore the file.
+ *
+ * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
+ * are the other `Links`, in a list of one element. They hold only for the record that follows them.
+ */
+
+import type { LinkJoinOptions } from '../../api/types.ts'
+import { concatBytes, equalBytes } from '../../base/bytes.ts'
+import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import { linkFile } from '../../peer-files/files.ts'
+import type { Directory } from '../../platform.ts'
+import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
+
+export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'> {
+  /** The stage of a move. `moved`: another device has sealed the room. */
+  readonly move?:
+    | { readonly stage: 'sealing'; readonly to: string; readonly force: boolean }
+    /** `isSplit`: the old room goes on, because this device has only left it. */
+    | { readonly stage: 'founding'; readonly isSplit?: true }
+    | { readonly stage: 'moved' }
+}
+
+export interface Links {
+  /** Without it, there is no file. */
+  readonly remembered?: Remembered | undefined
+  /** The link from before the last switch (SWITCH2). */
+  readonly before?: Remembered | undefined
+  /** The links of the last rooms that this device has sealed on a witness, the latest first. */
+  readonly sealed?: readonly string[]
+  /** The cluster in which the device has last made sure of those seals (SEAL9). */
+  readonly resealedIn?: string
+}
+
+export class LinkFile {
+  /**
+   * See `JoinOptions.compress`. It holds until the application changes it, and `save` stores it.
+   */
+  compress: boolean | undefined
+  /** As of the last call, which may not be durable yet. */
+  private links: Links = {}
+  private readonly directory: Directory
+  private readonly queue = new TaskQueue()
+  /** The records of the last save. Empty: there may be a file, with any content. */
+  private stored: Uint8Array | undefined
+
+  constructor(directory: Directory) {
+    this.directory = directory
+  }
+
+  /** Only for a file that exists. */
+  async load(): Promise<Links> {
+    let others: Links = {}
+    const file = await RecordFile.open(this.directory, linkFile, ({ content }) => {
+      const decoded = decodeValue(content, 0, content.length)
+      const value = decoded.ok ? decoded.value : undefined
+      if (typeof value === 'boolean') this.compress = value
+      else if (Array.isArray(value)) others = value[0]
+      else [this.links, others] = [{ ...others, remembered: value as Remembered | undefined }, {}]
+    })
+    await file.close()
+    this.stored = concatBytes(...recordsOf(this.links, this.compress))
+    return this.links
+  }
+
+  save(links = this.links): Promise<void> {
+    this.links = links
+    return this.queue.run(async () => {
+      const { directory, stored } = this
+      const records = recordsOf(links, this.compress)
+      const bytes = records.length === 0 ? undefined : concatBytes(...records)
+      if (bytes === undefined ? stored === undefined : stored !== undefined && equalBytes(bytes, stored)) return
+      this.stored = new Uint8Array()
+      if (bytes === undefined) await removeFile(directory, linkFile)
+      else {
+        const file = await RecordFile.open(directory, linkFile)
+        for (const record of records) file.append(record)
+        await file.sync().finally(() => file.close())
+      }
+      this.stored = bytes
+    })
+  }
+}
+
+function recordsOf({ remembered, ...others }: Links, compress: boolean | undefined): readonly Uint8Array[] {
+  if (remembered === undefined) return []
+  const hasOthers = Object.values(others).some(value => value !== undefined)
+  const values = [compress, hasOthers ? [others] : undefined, remembered]
+  return values.filter(value => value !== undefined).map(value => encodeValue(value).slice())
+}

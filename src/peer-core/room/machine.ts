@@ -1,0 +1,821 @@
+/**
+ * How a device changes rooms, as a pure state machine. It owns the stored link, and decides what
+ * becomes of the staged copy of the device's data (`fateOf`). Admission and identity are in
+ * `cluster/life/`. `driver.ts` runs the jobs.
+ *
+ * A call becomes a *change*: a list of jobs that run in order. If one fails, `undo` replaces the
+ * rest. One change runs at a time. Other calls queue behind it, unless it waits for the network.
+ *
+ *   join      store → enter
+ *   share     enter → store
+ *   leave     leave → store
+ *   switch    compare → store → abandon → leave → enter
+ *   sealing   probe → store → seal, and then founding
+ *   founding  abandon → flush → store → leave → abandon → recover → enter → store
+ *
+ * INVITE1  `share` founds a room at most once. In a room, it returns the link of that room, unless
+ *       that is sealed.
+ * INVITE3  A link is remembered from the start of its join until that fails, or the peer leaves.
+ *       So after a crash, the join goes on. Only `discard-local` is never repeated.
+ * INVITE6  A new device that seeks its room commits nothing alone, also if another join takes over
+ *       the search. Its pending drafts are for the room to decide. If that join fails, the device
+ *       leaves the room, as after any failed join.
+ * SEAL6  Each stage of a move is durable before it begins, and can be repeated.
+ * SEAL7  Without `onConflict`, a switch brings no commit that the new room lacks, because it may
+ *       be a thief's. The numbers in the new link refuse it early, and the room's epochs decide.
+ * SEAL8  A device that is in the new room never returns to the old one by its link.
+ * SEAL9  A mover seals its last rooms again after their witness may have been put back.
+ * SWITCH1  The staged copy is deleted only when a member has a store with all of it, or for
+ *       `discard-local`.
+ * SWITCH2  A switch that fails before the store is dropped returns to the old link.
+ * SWITCH3  After that only its call ends. The device keeps the new link until `leave`.
+ */
+import { assert, unreachable } from '../../base/assert.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { type Home, isAtHome, roomHash } from '../../cluster/life/home.ts'
+import { leftWhileJoining, leftWhileMoving } from '../../cluster/life/messages.ts'
+import { roomHasMoved } from '../../cluster/lockout.ts'
+import { coreJoin } from '../../core-ports/join-options.ts'
+import {
+  decodeLink,
+  encodeLink,
+  type FormerRoom,
+  formerOf,
+  formerRoomsMax,
+  type LinkedRoom,
+} from '../../core-ports/link.ts'
+import { invalid } from '../../core-ports/options.ts'
+import type { CoreJoin, CoreMove, CoreShare } from '../../core-ports/ports.ts'
+import type { Links, Remembered } from './link-file.ts'
+
+// State
+
+export type CallId = number
+
+export interface State {
+  /** As of the last job `store` that has started. A leave forgets them at once. */
+  readonly links: Links
+  readonly change: Change | undefined
+  /** The calls that have yet to be taken up, the oldest first. */
+  readonly queue: readonly Call[]
+  /** Joins of the room that the peer is in. They change no link, so they run beside a change. */
+  readonly passed: readonly JoinCall[]
+  /** The room of the last first join. A cancellation may cross its answer. */
+  readonly joined: string | undefined
+  /** The cluster of whose seal the application knows. */
+  readonly told: string | undefined
+  /** The cluster and the status of its witness at the last attempt of SEAL9. */
+  readonly resealedAt: string | undefined
+}
+
+export interface Change {
+  /** `return` takes a failed change back. `resume` goes on with the stored link. */
+  readonly kind: 'join' | 'share' | 'switch' | 'sealing' | 'founding' | 'leave' | 'resume' | 'remember' | 'return'
+  /** The first one runs. */
+  readonly jobs: readonly Job[]
+  /** All get its outcome. */
+  readonly callers: readonly Call[]
+  /** The links and the stay from before it. */
+  readonly from: { readonly links: Links; readonly stay: CoreJoin | undefined }
+  /** Its outcome, once a job has failed. */
+  readonly error?: HarmonyError | undefined
+}
+
+export type Job =
+  | { readonly type: 'store'; readonly links: Links }
+  /** `replaces`: it leaves the search for a room in the same turn (INVITE6). */
+  | { readonly type: 'enter'; readonly join: CoreJoin; readonly replaces?: boolean }
+  /** Marks the peer's cluster as ended, or takes that back. */
+  | { readonly type: 'abandon'; readonly isAbandoned: boolean }
+  /** `compare`: SEAL7, by the numbers in this link. `probe`: whether its witness answers. */
+  | { readonly type: 'compare' | 'probe' | 'seal'; readonly link: string }
+  /** Notes in the data that they are a copy of this cluster, which goes on. */
+  | { readonly type: 'noteSplit'; readonly cluster: string }
+  | { readonly type: 'leave' | 'flush' | 'recover' }
+
+/** The staged copy of the data from before the store was dropped. */
+export interface Copy {
+  /** The cluster that they belonged to. */
+  readonly origin: string
+  /** The room for which it was made has all of it (STAGE8). */
+  readonly isRedundant: boolean
+  /** The peer's cluster was recovered from `origin`. */
+  readonly isInherited: boolean
+}
+
+/** What the machine knows of its peer. Most steps read little of it. */
+export interface View {
+  readonly cluster: string
+  readonly home: Home
+  /** The join by which the peer is in a room, or is on its way there. */
+  readonly stay: CoreJoin | undefined
+  /** The last stay, also if it has ended. */
+  readonly last: CoreJoin | undefined
+  /** The stay looks for its room in the background, and has changed nothing yet. */
+  readonly isSearching: boolean
+  /** The join is complete, so the store has all data of the room. */
+  readonly isMember: boolean
+  /** The peer has left the room of its last stay. */
+  readonly hasLeft: boolean
+  /** It is closing, or has stopped for good. */
+  readonly isOver: boolean
+  /** The store is being dropped, which nothing can stop. */
+  readonly isDropping: boolean
+  readonly isForked: boolean
+  /** It is forked, or is giving way to another cluster in its room. */
+  readonly isRepairing: boolean
+  readonly isSealed: boolean
+  /** Sealed without a commit, so the store does not know it. */
+  readonly isAbandoned: boolean
+  /** See `holdsRequests` in `cluster/life/health.ts`. */
+  readonly holdsRequests: boolean
+  readonly hasOtherMembers: boolean
+  readonly voters: CoreJoin['voters']
+  /** Undefined in a room without one. */
+  readonly witness: 'ok' | 'lost' | 'other' | undefined
+  readonly copy: Copy | undefined
+  /** Where the peer's history ends. */
+  readonly end: FormerRoom
+  newRoom(signaling: readonly string[]): LinkedRoom
+}
+
+// Events and effects
+
+interface JoinCall {
+  readonly type: 'join'
+  readonly id: CallId
+  readonly join: CoreJoin
+}
+
+export type Call =
+  | JoinCall
+  /** A passed join has succeeded, and its options are to be stored. */
+  | { readonly type: 'remember'; readonly id: CallId; readonly join: CoreJoin }
+  /** `isOverdue`: it no longer waits for a seal, which needs the network. */
+  | { readonly type: 'share'; readonly id: CallId; readonly options: CoreShare; readonly isOverdue?: true }
+  | { readonly type: 'move'; readonly id: CallId; readonly options: CoreMove }
+  | { readonly type: 'leave'; readonly id: CallId }
+  /** The caller of a join of this room has given up. That join may not have arrived yet. */
+  | { readonly type: 'cancel'; readonly id: CallId; readonly room: string }
+
+export interface Sealed {
+  /** The new one, with the end of the old history. */
+  readonly link: string
+  readonly isOnWitness: boolean
+}
+
+export type Event =
+  | Call
+  | { readonly type: 'loaded'; readonly links: Links }
+  /** `open` goes on with the stored link. `tick`: the view has changed. */
+  | { readonly type: 'open' | 'tick' }
+  | {
+      readonly type: 'done'
+      readonly job: Job
+      readonly error?: HarmonyError | undefined
+      readonly sealed?: Sealed | undefined
+    }
+  | { readonly type: 'passed'; readonly id: CallId; readonly error: HarmonyError | undefined }
+  | { readonly type: 'overdue'; readonly id: CallId }
+  | { readonly type: 'resealed'; readonly cluster: string }
+
+export type Effect =
+  | { readonly type: 'start'; readonly job: Job }
+  | { readonly type: 'answer'; readonly id: CallId; readonly result: HarmonyError | string | undefined }
+  | { readonly type: 'pass'; readonly id: CallId; readonly join: CoreJoin }
+  /** Answers a join of this former cluster. It is refused if that room goes on beside this one. */
+  | { readonly type: 'answerUnlessSplit'; readonly id: CallId; readonly cluster: string }
+  | { readonly type: 'reseal'; readonly links: readonly string[]; readonly cluster: string }
+  | { readonly type: 'report'; readonly error: HarmonyError }
+  /** The `onConflict` of passed joins no longer decides anything. */
+  | { readonly type: 'dropDecisions' }
+  /** Another device has moved the room. */
+  | { readonly type: 'tellMoved' }
+
+// The step
+
+export const initialState: State = {
+  links: {},
+  change: undefined,
+  queue: [],
+  passed: [],
+  joined: undefined,
+  told: undefined,
+  resealedAt: undefined,
+}
+
+type Machine = { -readonly [Part in keyof State]: State[Part] } & { readonly view: View; readonly effects: Effect[] }
+
+export function step(state: State, event: Event, view: View): [State, readonly Effect[]] {
+  const machine: Machine = { ...state, view, effects: [] }
+  handle(machine, event)
+  if (machine.queue.length > 0) takeUpCalls(machine)
+  if (machine.change === undefined && !view.isOver) look(machine)
+  const { view: _, effects, ...next } = machine
+  assert(next.change !== undefined || next.queue.length === 0, 'a call waits although no change runs')
+  return [next, effects]
+}
+
+function handle(machine: Machine, event: Event): void {
+  const { links, change } = machine
+  switch (event.type) {
+    case 'join':
+    case 'remember':
+    case 'share':
+    case 'move':
+    case 'leave':
+    case 'cancel':
+      machine.queue = [...machine.queue, event]
+      return
+    case 'loaded':
+      machine.links = event.links
+      return
+    case 'open':
+      if (change === undefined) resume(machine)
+      return
+    case 'tick':
+      return
+    case 'done':
+      // The job of a change that another one has superseded ends by itself.
+      if (change?.jobs[0] === event.job) finish(machine, change, event)
+      return
+    case 'passed': {
+      const call = machine.passed.find(({ id }) => id === event.id)
+      machine.passed = machine.passed.filter(other => other !== call)
+      if (call === undefined) return
+      if (event.error !== undefined) return answer(machine, call, event.error)
+      machine.queue = [...machine.queue, { ...call, type: 'remember' }]
+      return
+    }
+    case 'overdue':
+      machine.queue = machine.queue.map(call => (call.id === event.id ? { ...call, isOverdue: true } : call))
+      return
+    case 'resealed':
+      if (change === undefined && links.sealed !== undefined)
+        begin(machine, 'remember', [store({ ...links, resealedIn: event.cluster })])
+      return
+    default:
+      unreachable(event)
+  }
+}
+
+// Changes
+
+const store = (links: Links): Job => ({ type: 'store', links })
+const abandon = (isAbandoned: boolean): Job => ({ type: 'abandon', isAbandoned })
+const leave = (): Job => ({ type: 'leave' })
+
+/** A change that waits for the network is superseded. */
+function begin(machine: Machine, kind: Change['kind'], jobs: readonly Job[], callers: readonly Call[] = []): void {
+  const { change, links, view } = machine
+  assert(change === undefined || isInterruptible(change), 'a change has begun amid another one')
+  if (change !== undefined) end(machine, { ...change, error: change.error ?? aborted(change) })
+  proceed(machine, { kind, jobs, callers, from: { links, stay: view.stay } })
+}
+
+const isInterruptible = ({ kind, jobs: [job] }: Change): boolean =>
+  kind !== 'founding' && kind !== 'share' && ['enter', 'probe', 'seal'].includes(job!.type)
+
+const aborted = ({ kind }: Change): HarmonyError => (kind === 'sealing' ? leftWhileMoving() : leftWhileJoining())
+
+function proceed(machine: Machine, change: Change): void {
+  const [job] = change.jobs
+  if (job === undefined) return end(machine, change)
+  machine.change = change
+  if (job.type === 'store') {
+    const keepsLink = job.links.remembered !== undefined || change.from.links.remembered === undefined
+    assert(keepsLink || !isOnItsWay(machine, machine.view), 'SWITCH3: a device without its data forgets their room')
+    machine.links = job.links
+  }
+  machine.effects.push({ type: 'start', job })
+}
+
+function end(machine: Machine, { kind, callers, error }: Change): void {
+  machine.change = undefined
+  // A `share` that has waited for a room must not found another one. Others would fail alike.
+  const isAffected = ({ type }: Call): boolean =>
+    kind === 'founding' ? type === 'join' || type === 'share' || type === 'move' : type === 'share' && kind !== 'leave'
+  const failed = error === undefined || kind === 'sealing' ? [] : machine.queue.filter(isAffected)
+  machine.queue = machine.queue.filter(call => !failed.includes(call))
+  for (const call of [...callers, ...failed]) {
+    const hasLink = call.type === 'share' || call.type === 'move'
+    if (call.type === 'cancel') answer(machine, call)
+    else answer(machine, call, error ?? (hasLink ? machine.links.remembered!.link : undefined))
+  }
+  if (error !== undefined && callers.length + failed.length === 0) machine.effects.push({ type: 'report', error })
+}
+
+function answer(machine: Machine, { id }: Call, result?: HarmonyError | string): void {
+  machine.effects.push({ type: 'answer', id, result })
+}
+
+function finish(machine: Machine, change: Change, { job, error, sealed }: Extract<Event, { type: 'done' }>): void {
+  const rest = { ...change, jobs: change.jobs.slice(1) }
+  if (error === undefined) return sealed === undefined ? proceed(machine, rest) : foundAfter(machine, change, sealed)
+  const failed = { ...rest, error: change.error ?? error }
+  // These go as far as they can.
+  if (change.kind === 'leave' || change.kind === 'return') return proceed(machine, failed)
+  // The next opening goes on. So does any call that needs the room which was to be founded.
+  if (error.code === 'CLOSED' || change.kind === 'founding') return end(machine, failed)
+  if (job.type === 'compare' && isInBackground(change)) {
+    machine.effects.push({ type: 'report', error })
+    return end(machine, change)
+  }
+  const jobs = undo(machine, change, job)
+  proceed(machine, { ...failed, kind: jobs.length > 0 && change.kind !== 'sealing' ? 'return' : 'remember', jobs })
+}
+
+const isInBackground = ({ callers }: Change): boolean =>
+  callers.every(call => call.type === 'join' && call.join.background === true)
+
+/** The jobs that take back a change whose `job` has failed, or is cancelled. */
+function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[] {
+  const { links, view } = machine
+  if (kind === 'resume' || kind === 'remember' || job.type === 'compare' || job.type === 'probe') return []
+  if (kind === 'share') return job.type === 'store' ? [leave(), store(from.links)] : []
+  // A seal whose answer was lost names this device, so its next call goes on from there.
+  if (kind === 'sealing') return [store({ ...from.links, remembered: withoutOwnMove(from.links.remembered) })]
+  if (job.type === 'store') return [store(from.links)]
+  // SWITCH3
+  if (kind === 'switch' ? isDropped(machine) : isOnItsWay(machine, view)) return goOn(machine, job)
+  if (kind === 'switch') return turnBack(machine, from.stay)
+  assert(job.type === 'enter', 'a join has other jobs')
+  const leaves = isIn(view.stay, job.join) ? [leave()] : []
+  const before = from.links.remembered
+  if (before === undefined || before.link !== job.join.link)
+    return links === from.links ? leaves : [...leaves, store(from.links)]
+  // INVITE3. A device that had only sought this room forgets it.
+  if (!isAtHome(view.home, roomHash(job.join.room))) return [...leaves, store({})]
+  return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
+}
+
+/** Keeps the link, and looks for its room in the background. */
+function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly Job[] {
+  if (view.stay !== undefined) return []
+  if (remembered !== undefined) return [{ type: 'enter', join: joinOf(remembered, view) }]
+  return failed.type === 'enter' ? [{ type: 'enter', join: repeated(failed.join) }] : []
+}
+
+/** SWITCH2. @param stay From before the switch, for a room that has no stored link. */
+function turnBack({ links, view }: Machine, stay: CoreJoin | undefined): readonly Job[] {
+  const { before } = links
+  const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHash(join.room) === view.home.room
+  const join = before === undefined ? (isOld(stay) ? repeated(stay!) : undefined) : joinOf(before, view, 'left')
+  return [
+    ...(view.stay === undefined || isOld(view.stay) ? [] : [leave()]),
+    store({ ...links, remembered: before }),
+    abandon(before?.move?.stage === 'moved'),
+    ...(join === undefined || isOld(view.stay) ? [] : [{ type: 'enter', join } as const]),
+  ]
+}
+
+// Calls
+
+/** It stops at a job that is about to start, because that changes the view. A tick follows. */
+function takeUpCalls(machine: Machine): void {
+  for (let at = 0; at < machine.queue.length && !machine.effects.some(({ type }) => type === 'start'); ) {
+    const { change, queue } = machine
+    const call = queue[at]!
+    if (change !== undefined && (call.type === 'share' ? awaitsLink(machine, change, call) : mustWait(change, call))) {
+      at++
+      continue
+    }
+    const { remembered } = machine.links
+    const needsRoom = call.type === 'join' ? !changesNothing(machine, call.join) : call.type === 'share'
+    if (remembered?.move?.stage === 'founding' && change === undefined && (needsRoom || call.type === 'move')) {
+      found(machine, machine.links, [])
+      continue
+    }
+    machine.queue = queue.filter(other => other !== call)
+    try {
+      takeUp(machine, call)
+    } catch (error) {
+      if (!isHarmonyError(error)) throw error
+      answer(machine, call, error)
+    }
+    // A change that was superseded may have had calls that waited for it.
+    at = 0
+  }
+}
+
+function mustWait(change: Change, call: Call): boolean {
+  if (call.type === 'move' && isMoving(change)) return false
+  // The database has to open, also if a full disk holds up its move.
+  if (call.type === 'join' && call.join.background === true && change.kind === 'founding') return false
+  return !isInterruptible(change)
+}
+
+function awaitsLink({ view }: Machine, change: Change, { isOverdue }: Extract<Call, { type: 'share' }>): boolean {
+  if (!isInterruptible(change)) return true
+  return change.kind === 'sealing' ? isOverdue !== true : change.callers.length > 0 || view.stay === undefined
+}
+
+/** @throws HarmonyError It refuses the call. */
+function takeUp(machine: Machine, call: Call): void {
+  const { links, change, view } = machine
+  switch (call.type) {
+    case 'join':
+      return join(machine, call)
+    case 'remember': {
+      const next = linksFor(machine, call.join)
+      if (change !== undefined || !isIn(view.stay, call.join) || next === links) return answer(machine, call)
+      return begin(machine, 'remember', [store(next)], [call])
+    }
+    case 'share':
+      return share(machine, call)
+    case 'move':
+      if (change === undefined || !isMoving(change)) return move(machine, call)
+      machine.change = { ...change, callers: [...change.callers, call] }
+      return
+    case 'leave':
+      return leaveRoom(machine, call)
+    case 'cancel':
+      return cancel(machine, call)
+    default:
+      unreachable(call)
+  }
+}
+
+/** The link goes last. If a crash keeps it, the next start sees that the peer has left. */
+function leaveRoom(machine: Machine, call: Call): void {
+  machine.links = {}
+  machine.joined = undefined
+  machine.effects.push({ type: 'dropDecisions' })
+  begin(machine, 'leave', [leave(), store({})], [call])
+}
+
+/** A first join or a repair ends with a leave. A member stays, and only its call ends. */
+function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void {
+  const { change, view } = machine
+  // A join tries each Unicode form of the name.
+  const isOfRoom = (room: string | undefined): boolean => room?.normalize() === call.room.normalize()
+  const isMeant = (other: Call): boolean =>
+    other.type === 'join' && isOfRoom(other.join.room) && other.join.background !== true
+  const [job] = change?.jobs ?? []
+  const isOwn = job?.type === 'enter' && change!.kind !== 'return' && change!.callers.some(isMeant)
+  const isSwitch = isOwn && change!.kind === 'switch'
+  // SWITCH3
+  const goesOn = isOnItsWay(machine, view) || (isSwitch && (isDropped(machine) || view.isDropping))
+  if (isSwitch && !goesOn) {
+    const jobs = undo(machine, change!, job)
+    const callers = [...change!.callers, call]
+    return proceed(machine, { ...change!, kind: 'return', jobs, callers, error: leftWhileJoining() })
+  }
+  const isUnsettled = view.isRepairing || view.home.standing !== 'member'
+  const isNew = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && isUnsettled)
+  const isSwitchingOn = isSwitching(machine.links, view)
+  if (!goesOn && !isSwitchingOn && (isOwn || (isNew && isOfRoom(view.stay?.room)))) return leaveRoom(machine, call)
+  const ended = [...(isOwn ? change!.callers : []), ...machine.passed].filter(isMeant)
+  if (ended.length > 0) machine.effects.push({ type: 'dropDecisions' })
+  if (isOwn) machine.change = { ...change!, callers: change!.callers.filter(one => !isMeant(one)) }
+  machine.passed = machine.passed.filter(one => !isMeant(one))
+  for (const one of ended) answer(machine, one, leftWhileJoining())
+  answer(machine, call)
+}
+
+// Joins
+
+/** The join is that of a room which has moved. */
+function changesNothing({ links: { remembered }, view }: Machine, join: CoreJoin): boolean {
+  if (formerRoomIn(remembered?.link, join) !== undefined) return true
+  if (remembered?.move === undefined) return false
+  if (remembered.link === join.link && join.background === true) return true
+  return view.home.room === roomHash(join.room) && view.stay !== undefined && remembered.move.stage !== 'founding'
+}
+
+function join(machine: Machine, given: JoinCall): void {
+  const { links, view } = machine
+  const { stay } = view
+  if (changesNothing(machine, given.join)) return joinFormer(machine, given)
+  // A tab that only opens must not cancel the merge by which this device follows a move.
+  const isFollowing = formerOf(given.join.link).length > 0 && stay?.link === given.join.link && !view.isMember
+  const inherits = isFollowing && given.join.onConflict === 'fail'
+  const call = inherits ? { ...given, join: { ...given.join, onConflict: stay!.onConflict } } : given
+  const { join } = call
+  const isAgain = isIn(stay, join) && (join.link ?? links.remembered) !== undefined
+  // Nothing has happened yet, so the caller's join takes the place of the search.
+  const replaces = isAgain && view.isSearching && (join.background !== true || join.onConflict !== stay!.onConflict)
+  if (view.isOver || machine.change?.kind === 'founding' || (isAgain && !replaces)) return pass(machine, call)
+  if (leadsAway(join.link, view.home) && !replaces) return switchTo(machine, call)
+  const isRedirected = stay !== undefined && formerRoomIn(join.link, stay) !== undefined
+  if ((stay !== undefined || view.isForked) && !replaces && !isRedirected) return pass(machine, call)
+  if (fateOf(links, view) === 'wait' && join.onConflict === 'fail' && !replaces && !leadsToCopy(join, view))
+    throw new HarmonyError('ROOM_CONFLICT', foreignCopy)
+  // Its data were on their way into the room that has moved.
+  const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(stay) } : join
+  const next = linksFor(machine, asked)
+  const jobs: Job[] = next === links ? [] : [store(next)]
+  takeOver(machine)
+  const kind = isSwitching(next, view) ? 'switch' : 'join'
+  machine.joined = kind === 'join' ? join.room : undefined
+  begin(machine, kind, [...jobs, { type: 'enter', join: asked, replaces: stay !== undefined }], [call])
+}
+
+const foreignCopy =
+  "this device has data of a room that it has left: join with onConflict: 'merge' to bring them along, or with 'discard-local' to discard them"
+
+/** SEAL8 */
+function joinFormer(machine: Machine, call: JoinCall): void {
+  const { join, id } = call
+  const former = formerRoomIn(machine.links.remembered?.link, join)
+  if (former !== undefined && machine.view.stay === undefined && machine.change === undefined) resume(machine)
+  if (former === undefined || join.background === true || join.onConflict === 'fail') answer(machine, call)
+  else machine.effects.push({ type: 'answerUnlessSplit', id, cluster: former.cluster })
+}
+
+function pass(machine: Machine, call: JoinCall): void {
+  machine.passed = [...machine.passed, call]
+  if (call.join.background !== true) machine.joined = undefined
+  machine.effects.push({ type: 'pass', id: call.id, join: call.join })
+}
+
+/** Callers that only open the database need not know that another join goes on in their place. */
+function takeOver(machine: Machine): void {
+  const { change } = machine
+  if (change !== undefined && change.error === undefined && change.kind !== 'sealing' && isInBackground(change))
+    end(machine, change)
+}
+
+/** SEAL7 */
+function switchTo(machine: Machine, call: JoinCall): void {
+  const { links, view } = machine
+  const { link, onConflict } = call.join
+  const isOwn = formerOf(link).some(({ cluster }) => cluster === view.cluster)
+  // Its data were on their way into the old room, and are its own.
+  const isMerging = !isOwn && view.home.standing !== 'member' && onConflict === 'fail'
+  const join = isMerging ? { ...call.join, onConflict: ownMerge(view.stay) } : call.join
+  const before = isSwitching(links, view) ? links.before : withoutOwnMove(links.remembered)
+  const isSeeking = view.holdsRequests && !view.isForked
+  takeOver(machine)
+  machine.joined = undefined
+  const jobs: Job[] = [
+    ...(join.onConflict === 'fail' ? [{ type: 'compare', link: link! } as const] : []),
+    store({ ...links, remembered: rememberedOf(join, link!), before }),
+    ...leaveFor(join, isSeeking),
+  ]
+  begin(machine, 'switch', jobs, [call])
+}
+
+/** Leaves the old room without a word to it. */
+const leaveFor = (join: CoreJoin, replaces: boolean): readonly Job[] => [
+  abandon(true),
+  ...(replaces ? [] : [leave()]),
+  { type: 'enter', join, replaces },
+]
+
+/** Goes on with the stored link, in the background. Its problems are events. */
+function resume(machine: Machine): void {
+  const { links, view } = machine
+  const { remembered } = links
+  if (remembered === undefined) return
+  const { move } = remembered
+  const join = joinOf(remembered, view)
+  if (move?.stage === 'founding') return found(machine, links, [])
+  if (isSwitching(links, view)) return begin(machine, 'switch', leaveFor(join, false))
+  // A crash came between a leave and the removal of the link.
+  if (standingIn(join, view) === 'left' && !isReturning(links)) return forget(machine)
+  const enter: Job = { type: 'enter', join }
+  if (move?.stage === 'sealing') return begin(machine, 'sealing', [enter, { type: 'seal', link: move.to }])
+  // The peer may meet the lost device before the witness.
+  begin(machine, 'resume', move?.stage === 'moved' ? [abandon(true), enter] : [enter])
+}
+
+function forget(machine: Machine): void {
+  machine.links = {}
+  begin(machine, 'remember', [store({})])
+}
+
+// Sharing and moving
+
+/** INVITE1 */
+function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
+  const { links, view } = machine
+  const { stay, home } = view
+  const { signaling, ...options } = call.options
+  if (stay !== undefined) {
+    if (hasMoved(machine, view) && home.room === roomHash(stay.room))
+      throw new HarmonyError('ROOM_CONFLICT', roomHasMoved)
+    const link = links.remembered?.link ?? stay.link
+    return answer(machine, call, link ?? encodeLink({ ...stay, signaling: signaling ?? stay.signaling ?? [] }))
+  }
+  if (view.hasOtherMembers && home.standing !== 'left') {
+    throw invalid(
+      'these data belong to a room with other peers, so they cannot start another one. Join that room and share it, or call cluster.leave() to go on without it',
+    )
+  }
+  if (signaling === undefined)
+    throw invalid("share needs via: where the devices find each other, such as { via: 'wss://app.example/signal' }")
+  const room = view.newRoom(signaling)
+  if (home.standing === 'left' && (view.isSealed || view.hasOtherMembers)) {
+    // The old room goes on without this peer.
+    const link = encodeLink({ ...room, former: [view.end] })
+    const remembered = { ...rememberedOf({ ...options, onConflict: 'fail' }, link), move: splitting }
+    return found(machine, { remembered }, [call])
+  }
+  const link = encodeLink(room)
+  const join: CoreJoin = { ...options, ...room, link, ownSignaling: undefined, bootstrap: true, onConflict: 'fail' }
+  // The room comes first: a remembered link whose room was never founded would lead nowhere.
+  begin(machine, 'share', [{ type: 'enter', join }, store({ remembered: rememberedOf(join, link) })], [call])
+}
+
+const splitting = { stage: 'founding', isSplit: true } as const
+
+function move(machine: Machine, call: Extract<Call, { type: 'move' }>): void {
+  const { links, change, view } = machine
+  const { stay } = view
+  if (stay === undefined) throw invalid('this peer is in no room, so there is none to move: call cluster.share')
+  const standing = standingIn(stay, view)
+  const isInside = standing === 'member' || (standing === 'left' && isReturning(links))
+  if (!isInside || (change !== undefined && !isInBackground(change)))
+    throw new HarmonyError('NO_QUORUM', 'this peer has not entered its room yet: call again once it has joined')
+  const { force } = call.options
+  const present = stay.ownSignaling === undefined ? (stay.signaling ?? []) : undefined
+  const signaling = call.options.signaling ?? present
+  if (signaling === undefined) throw invalid('move needs via here: a link cannot carry an object with connect()')
+  const old = links.remembered ?? rememberedOf(stay, stay.link ?? encodeLink({ ...stay, signaling: present ?? [] }))
+  // With the former rooms, so that a link that is too long fails before the seal.
+  const former = [view.end, ...formerOf(old.link)].slice(0, formerRoomsMax)
+  const link = encodeLink({ ...view.newRoom(signaling), former })
+  const isUntried = view.witness !== undefined && !force && `${signaling}` !== `${present}`
+  takeOver(machine)
+  const jobs: Job[] = [
+    ...(isUntried ? [{ type: 'probe', link } as const] : []),
+    store({ ...links, remembered: { ...old, move: { stage: 'sealing', to: link, force } } }),
+    { type: 'seal', link },
+  ]
+  begin(machine, 'sealing', jobs, [call])
+}
+
+function foundAfter(machine: Machine, { callers }: Change, { link, isOnWitness }: Sealed): void {
+  const { remembered: old, sealed = [] } = machine.links
+  assert(old?.move?.stage === 'sealing', 'SEAL6: a room was sealed before that stage was stored')
+  const remembered: Remembered = { ...old, link, onConflict: 'fail', move: { stage: 'founding' } }
+  const all = isOnWitness ? [old.link, ...sealed].slice(0, formerRoomsMax) : sealed
+  machine.change = undefined
+  found(machine, { remembered, ...(all.length > 0 && { sealed: all }) }, callers)
+}
+
+/** Makes a new cluster of the data that are here, and founds the room of the link with it. */
+function found(machine: Machine, links: Links, callers: readonly Call[]): void {
+  const { view } = machine
+  const founding = links.remembered!
+  const { move, ...remembered } = founding
+  const [{ cluster }] = formerOf(founding.link) as [FormerRoom]
+  const given = coreJoin(remembered)
+  const background = view.home.room === roomHash(given.room)
+  const isSplit = move?.stage === 'founding' && move.isSplit === true
+  // The recovery reads the pulled entries from the disk. A leave may start another peer.
+  const recovery: Job[] = [abandon(true), { type: 'flush' }, store(links), leave(), abandon(true), { type: 'recover' }]
+  const jobs: Job[] = [
+    ...(view.cluster === cluster || view.isForked ? recovery : []),
+    ...(isSplit && !background ? [{ type: 'noteSplit', cluster } as const] : []),
+    { type: 'enter', join: { ...given, bootstrap: true, voters: view.voters, background } },
+    store({ ...links, remembered }),
+  ]
+  begin(machine, 'founding', jobs, callers)
+}
+
+// Without a call
+
+/** Follows what has happened to the peer. No change runs. */
+function look(machine: Machine): void {
+  const { links, view } = machine
+  const { remembered } = links
+  if (remembered !== undefined && view.stay === undefined && view.last?.link === remembered.link) {
+    // The life machine has given up a switch in the background, and has reported why.
+    if (isSwitching(links, view) && !isDropped(machine)) return begin(machine, 'return', turnBack(machine, undefined))
+    // Another member has removed this peer.
+    if (view.hasLeft && remembered.move?.stage !== 'founding' && !isOnItsWay(machine, view)) return forget(machine)
+  }
+  if (view.isSealed && machine.told !== view.cluster && !isSwitching(links, view)) {
+    machine.told = view.cluster
+    machine.effects.push({ type: 'tellMoved' })
+  }
+  if (view.isAbandoned && remembered !== undefined && !remembered.move && !isSwitching(links, view))
+    return begin(machine, 'remember', [store({ ...links, remembered: { ...remembered, move: { stage: 'moved' } } })])
+  if (links.sealed !== undefined) reseal(machine, links.sealed)
+}
+
+/** SEAL9. A witness that has answered once is not asked again until something else has happened. */
+function reseal(machine: Machine, links: readonly string[]): void {
+  const { witness, cluster } = machine.view
+  const isDue = witness === 'lost' || (witness === 'ok' && machine.links.resealedIn !== cluster)
+  const at = isDue ? `${cluster} ${witness}` : undefined
+  if (isDue && machine.resealedAt !== at) machine.effects.push({ type: 'reseal', links, cluster })
+  machine.resealedAt = at
+}
+
+// What a state says
+
+/**
+ * What becomes of the staged copy.
+ * - `wait`: it is the device's data, until the room for which it was made has arrived.
+ * - `add`: its rows are merged into the cluster that the peer ends up in.
+ * - `prove`: the same, but changes that the room lacks become conflicts (SEAL7).
+ * - `delete`: the store has all of it.
+ */
+export type Fate = 'wait' | 'add' | 'prove' | 'delete'
+
+/** SWITCH1 */
+export function fateOf({ remembered }: Links, view: View): Fate | undefined {
+  const { copy } = view
+  if (copy === undefined) return undefined
+  const isFollowed = formerOf(remembered?.link).some(({ cluster }) => cluster === copy.origin)
+  if (copy.isRedundant) {
+    if (!view.isMember) return 'wait'
+    return isFollowed || copy.isInherited || view.stay?.onConflict === 'discard-local' ? 'delete' : 'add'
+  }
+  if (!isFollowed) return 'add'
+  // Its drafts would commit in a cluster of its own (ROOM14), and then conflict with the room.
+  if (view.home.standing !== 'member') return 'wait'
+  return remembered!.onConflict === 'merge' ? 'add' : 'prove'
+}
+
+/** The link is that of a move, and the store is still the one of the old room. */
+export const isSwitching = ({ remembered }: Links, { home }: View): boolean =>
+  remembered !== undefined && remembered.move === undefined && leadsAway(remembered.link, home)
+
+/** The device waits for the new link, or for the room of that link. */
+export const hasMoved = ({ change }: State, view: View): boolean =>
+  (change === undefined || !isMoving(change)) && view.isSealed
+
+/** Undefined once the move was given up. Without a caller that could try again, it waits. */
+export function sealOptions({ change, links }: State, job: Job): { force: boolean; isAwaited: boolean } | undefined {
+  const move = links.remembered?.move
+  if (change?.jobs[0] !== job || move?.stage !== 'sealing') return undefined
+  const force = move.force || change.callers.some(call => call.type === 'move' && call.options.force)
+  return { force, isAwaited: change.callers.length > 0 }
+}
+
+const isMoving = ({ kind }: Change): boolean => kind === 'sealing' || kind === 'founding'
+
+/** The store was dropped for the room that the device has yet to enter. */
+function isOnItsWay({ links }: State, view: View): boolean {
+  if (fateOf(links, view) !== 'wait') return false
+  return (
+    links.remembered === undefined || leadsToCopy({ ...decodeLink(links.remembered.link), ...links.remembered }, view)
+  )
+}
+
+const leadsToCopy = ({ room, link }: Pick<CoreJoin, 'room' | 'link'>, { home, copy }: View): boolean =>
+  home.standing === 'none' || home.room === roomHash(room) || formerOf(link).some(one => one.cluster === copy?.origin)
+
+const isDropped = ({ links, view }: Machine): boolean => !isSwitching(links, view) || fateOf(links, view) === 'wait'
+
+/** SWITCH2. The peer has left its room for a switch that has failed, and is on its way back. */
+const isReturning = ({ before, remembered }: Links): boolean => before !== undefined && before.link === remembered?.link
+
+const leadsAway = (link: string | undefined, home: Home): boolean =>
+  formerOf(link).some(({ room }) => room === home.room)
+
+const formerRoomIn = (link: string | undefined, { room }: CoreJoin): FormerRoom | undefined =>
+  formerOf(link).find(former => former.room === roomHash(room))
+
+const standingIn = ({ room }: CoreJoin, { home }: View): Home['standing'] =>
+  home.room === roomHash(room) ? home.standing : 'none'
+
+export const isIn = (stay: Pick<CoreJoin, 'room' | 'secret'> | undefined, join: CoreJoin): boolean =>
+  stay?.room === join.room && stay.secret === join.secret
+
+// Links and joins
+
+const rememberedOf = (
+  { rtc, tcp, role, onConflict }: Pick<CoreJoin, 'rtc' | 'tcp' | 'role' | 'onConflict'>,
+  link: string,
+): Remembered => ({ link, rtc, tcp, role, onConflict: onConflict === 'merge' ? onConflict : 'fail' })
+
+/** What the store remembers for this join. The same object if nothing changes. */
+function linksFor({ links, view }: Machine, join: CoreJoin): Links {
+  const { remembered } = links
+  if (join.link === undefined) return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : {}
+  if (remembered?.link !== join.link) return { remembered: rememberedOf(join, join.link) }
+  // The merge that the application has asked for is not over.
+  const goesOn = view.copy !== undefined && remembered.onConflict === 'merge'
+  const next = { ...remembered, ...rememberedOf(goesOn ? { ...join, onConflict: 'merge' } : join, join.link) }
+  return JSON.stringify(next) === JSON.stringify(remembered) ? links : { ...links, remembered: next }
+}
+
+const withoutOwnMove = (remembered: Remembered | undefined): Remembered | undefined => {
+  if (remembered?.move?.stage !== 'sealing') return remembered
+  const { move: _, ...rest } = remembered
+  return rest
+}
+
+/** @throws VALIDATION for an option of a later release. */
+export function joinOf({ move: _, ...remembered }: Remembered, view: View, standing?: 'left'): CoreJoin {
+  const join = coreJoin(remembered)
+  const at = standing ?? standingIn(join, view)
+  const onConflict = at === 'member' || at === 'left' ? 'fail' : join.onConflict
+  return { ...join, bootstrap: at === 'member', onConflict, background: true }
+}
+
+/** Without what must happen only once. */
+const repeated = (join: CoreJoin): CoreJoin => ({
+  ...join,
+  voters: undefined,
+  onConflict: 'fail',
+  bootstrap: false,
+  background: true,
+})
+
+const ownMerge = (stay: CoreJoin | undefined): 'merge' | 'fail' => (stay?.onConflict === 'merge' ? 'merge' : 'fail')
