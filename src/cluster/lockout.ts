@@ -10,17 +10,19 @@
  * SEAL2  A leader appends no command behind a seal.
  * SEAL3  A removed device is sent no entry, until its application calls `join` after it has left.
  */
+
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { hexDecode, hexEncode } from '../base/hex.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
 import type { Replica } from '../raft-group/replica.ts'
 import type { Command, Write } from '../raft-group/state-machine/command.ts'
+import { systemRows } from '../raft-group/system-rows.ts'
 import { headBytes } from '../raft-group/versioned.ts'
 import type { GroupEngine, View } from '../storage/engine.ts'
 
-export const sealRow = Uint8Array.of(0x60, 0, 0x0a, 0)
-export const removedRow = Uint8Array.of(0x60, 0, 0x0a, 1)
+export const sealRow = systemRows.seal.from
+export const removedRow = systemRows.removedDevices.from
 const idBytes = 16
 
 export const encodeIds = (ids: readonly string[]): Uint8Array => concatBytes(...ids.map(id => hexDecode(id)!))

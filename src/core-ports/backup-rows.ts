@@ -1,45 +1,38 @@
-/**
- * Which rows an export has. Rows with the tag 60 belong to no key of the user: the catalog of the
- * collections is 60 0000, and their documents and indexes begin at 60 0010. Those in between belong
- * to a living database, not to its data: drafts, guests, and the progress of an import. Of these,
- * only the blocked guests (60 0004) and the timers (60 000b 01) are saved. Higher tags are
- * reserved.
- */
-import { type ByteRange, equalBytes, isInRange } from '../base/bytes.ts'
+/** The rows that exports and imports work on. `raft-group/system-rows.ts` has their table. */
+
+import { type ByteRange, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { withDetails } from '../base/error-details.ts'
 import { HarmonyError } from '../base/errors.ts'
-import { collectionsTag as tag } from './encoding/range.ts'
+import { isInRanges, rangeOf, rangesFor, systemRows, systemTag, userKeys } from '../raft-group/system-rows.ts'
 import type { EntryReader } from './entries.ts'
 import type { CoreOp } from './ports.ts'
-import { receiptRows, scheduledRows } from './timer-rows.ts'
 
-export const keysAndCatalog: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag, 0, 1) }
-const blocks: ByteRange = { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) }
-export const documents: ByteRange = { from: Uint8Array.of(tag, 0, 0x10), to: Uint8Array.of(tag + 1) }
+export const keysAndCatalog: ByteRange = { from: userKeys.from, to: systemRows.catalog.to }
+export const documents: ByteRange = rangeOf(systemRows.documents)
 
 /** What an empty database does not have. */
-export const dataRanges: readonly ByteRange[] = [keysAndCatalog, documents]
+export const dataRanges = rangesFor('data')
+export const replacedRanges = rangesFor('replaced')
+export const savedRanges = rangesFor('exported')
 
-/** What an import replaces. Timers are about the data that they were scheduled with. */
-export const replacedRanges: readonly ByteRange[] = [scheduledRows, receiptRows, ...dataRanges]
-
+/** Each read asks this, and most are of a user's key. */
 export const isReplaced = (key: Uint8Array): boolean =>
-  key[0]! < tag ? key[0]! >= keysAndCatalog.from![0]! : replacedRanges.some(range => isInRange(key, range))
+  key[0]! < systemTag ? key[0]! >= userKeys.from![0]! : isInRanges(key, replacedRanges)
 
-export const savedRanges: readonly ByteRange[] = [keysAndCatalog, blocks, scheduledRows, documents]
+const blocks = systemRows.blockedGuests.from
 
 /** Whether a row is that of a blocked guest. Its id follows these bytes. */
 export const isBlock = (bytes: Uint8Array, keyFrom = 0): boolean =>
-  bytes[keyFrom] === tag && bytes[keyFrom + 1] === 0 && bytes[keyFrom + 2] === 4
-export const blockPrefixBytes = 3
+  blocks.every((byte, i) => bytes[keyFrom + i] === byte)
+export const blockPrefixBytes = blocks.length
 
 /** The catalog of the collections. */
-export const catalogRow = Uint8Array.of(tag, 0, 0)
+export const catalogRow = systemRows.catalog.from
 
 export const isCatalog = ({ key }: { readonly key: Uint8Array }): boolean => equalBytes(key, catalogRow)
 
 /** The row of an import that is under way, or was interrupted. */
-export const importRow = Uint8Array.of(tag, 0, 0x0f)
+export const importRow = systemRows.importProgress.from
 
 export const underImport = (): HarmonyError =>
   new HarmonyError(
@@ -51,7 +44,7 @@ export const underImport = (): HarmonyError =>
 /** The value of that row during a staged replacement (IMPORT3). Release 0.4 leaves it alone. */
 const replacingFormat = 2
 export const replacingMark: CoreOp = { type: 'put', key: importRow, value: Uint8Array.of(replacingFormat) }
-export const importRange: ByteRange = { from: importRow, to: Uint8Array.of(tag, 0, 0x0f, 0) }
+export const importRange: ByteRange = { from: importRow, to: keySuccessor(importRow) }
 
 export const isReplacingValue = (bytes: Uint8Array, from: number): boolean => bytes[from] === replacingFormat
 
@@ -71,7 +64,7 @@ export const underReplacement = (): HarmonyError =>
 /** The head of a member's replica (`sync/replica/replica-layout.ts`). */
 export const replicaRow = Uint8Array.of(0x70)
 
-export const isSaved = (key: Uint8Array): boolean => savedRanges.some(range => isInRange(key, range))
+export const isSaved = (key: Uint8Array): boolean => isInRanges(key, savedRanges)
 
 /** Whether a row is an ordinary key with its value. */
-export const isUsers = (bytes: Uint8Array, keyFrom = 0): boolean => (bytes[keyFrom] ?? 0) < tag
+export const isUsers = (bytes: Uint8Array, keyFrom = 0): boolean => (bytes[keyFrom] ?? 0) < systemTag

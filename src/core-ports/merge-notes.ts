@@ -6,18 +6,18 @@
  *   60 000e 04 | digest   an `Origin`: varint version | text epoch | text branch
  *   60 000e 05 | digest   empty. A merge has had this row, and the room has not taken it
  */
+
 import { sha256 } from '@noble/hashes/sha2.js'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { concatBytes, isInRange } from '../base/bytes.ts'
-import { collectionsTag } from './encoding/range.ts'
+import { rangeOf, systemRows } from '../raft-group/system-rows.ts'
 import type { Provenance } from './merge-branch.ts'
 
 const digestBytes = 12
-const prefixOf = (kind: number): Uint8Array => Uint8Array.of(collectionsTag, 0, 0x0e, kind)
 
-export const branchesRow = prefixOf(3)
-export const refusalRows = { from: prefixOf(5), to: prefixOf(6) }
-export const noteRows = { from: branchesRow, to: refusalRows.to }
+export const branchesRow = systemRows.mergedBranches.from
+export const refusalRows = rangeOf(systemRows.mergeRefusals)
+const noteRows = { from: branchesRow, to: refusalRows.to }
 
 export const isNote = (key: Uint8Array): boolean => key.length <= 4 + digestBytes && isInRange(key, noteRows)
 
@@ -29,7 +29,7 @@ const digestOf = (collection: string, key: Uint8Array): Uint8Array =>
   sha256(new ByteWriter().text(collection).raw(key).finish()).subarray(0, digestBytes)
 
 export const originRow = (collection: string, key: Uint8Array): Uint8Array =>
-  concatBytes(prefixOf(4), digestOf(collection, key))
+  concatBytes(systemRows.mergedOrigins.from, digestOf(collection, key))
 
 export const refusalRow = (collection: string, key: Uint8Array): Uint8Array =>
   concatBytes(refusalRows.from, digestOf(collection, key))

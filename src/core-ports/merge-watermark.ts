@@ -6,6 +6,7 @@
  */
 
 import { hexDecode } from '../base/hex.ts'
+import { systemRows } from '../raft-group/system-rows.ts'
 import { encodeValue } from './encoding/value-encode.ts'
 import { EntryReader, type PackedEntries } from './entries.ts'
 import { nextRow } from './own-row.ts'
@@ -19,7 +20,8 @@ export interface Watermark {
   readonly sweptFor: number
 }
 
-export const watermarkRow = (id: string): Uint8Array => Uint8Array.of(0x60, 0, 0x0a, ...hexDecode(id)!)
+export const watermarkRow = (id: string): Uint8Array =>
+  Uint8Array.of(...systemRows.mergeWatermarks.from, ...hexDecode(id)!)
 
 export const encodeWatermark = ({ next, addedAt, sweptFor }: Watermark): Uint8Array =>
   encodeValue([next, addedAt, sweptFor])

@@ -3,6 +3,7 @@
 import { type ByteRange, concatBytes } from '../base/bytes.ts'
 import { unwrap } from '../base/errors.ts'
 import { spaceRows } from '../raft-group/space-rows.ts'
+import { systemRangesFor, systemRows, userKeys } from '../raft-group/system-rows.ts'
 import { catalogRow } from './backup-rows.ts'
 import { collectionsTag as tag } from './encoding/range.ts'
 import { decodeValue } from './encoding/value-decode.ts'
@@ -14,7 +15,7 @@ import { decodeOrigin, type OriginNote, originRow } from './merge-notes.ts'
 import { rawRows } from './own-row.ts'
 import type { CoreReadOptions, Data } from './ports.ts'
 import type { SavedState } from './space-snapshots.ts'
-import { receiptRows, scheduledRows } from './timer-rows.ts'
+import { scheduledRows } from './timer-rows.ts'
 
 /** A batch has to fit a transaction with all its index entries, and that must end in time. */
 const batchItemsMax = 100
@@ -27,18 +28,8 @@ const rowsOf = (number: number): ByteRange => ({
   to: Uint8Array.of(tag, number >> 8, number & 0xff, 0xff),
 })
 
-export const userKeys: ByteRange = { from: Uint8Array.of(0x10), to: Uint8Array.of(tag) }
-
-/**
- * The watermarks of drafts (60 0001), so that no draft runs again whose effect comes along; the
- * blocked guests (60 0004); the receipts of timers; and the keys of the application.
- */
-const entryRanges: readonly ByteRange[] = [
-  { from: Uint8Array.of(tag, 0, 1), to: Uint8Array.of(tag, 0, 2) },
-  { from: Uint8Array.of(tag, 0, 4), to: Uint8Array.of(tag, 0, 5) },
-  receiptRows,
-  userKeys,
-]
+/** The keys of the application come last, behind the watermarks of the drafts that wrote them. */
+const entryRanges: readonly ByteRange[] = [...systemRangesFor('merged'), userKeys]
 
 /** The part of a catalog that says where the documents are (`collections/format/catalog.ts`). */
 interface Listed {
@@ -92,7 +83,7 @@ export function ownBatches(states: readonly OwnState[], read: CoreReadOptions): 
 
 /** STAGE7: all rows that a read can see, sorted within each space. */
 export function formerPages(states: readonly SavedState[], read: CoreReadOptions): AsyncGenerator<MergeBatch> {
-  const ranges = [spaceRows, { from: Uint8Array.of(0x10), to: Uint8Array.of(tag + 1) }]
+  const ranges = [spaceRows, { from: userKeys.from, to: systemRows.documents.to }]
   const sources = states.flatMap(state => ranges.map(range => entriesIn(state, range, read)))
   return inTurn(sources, states, read)
 }

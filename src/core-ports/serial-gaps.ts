@@ -7,7 +7,9 @@
  *
  *   gaps  { varint distance from the end of the gap before | varint length - 1 }
  */
+
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
+import { systemRows } from '../raft-group/system-rows.ts'
 
 type Gap = readonly [first: number, last: number]
 
@@ -85,4 +87,4 @@ export function mergedWatermark(ours: Watermark, theirs: Watermark): Watermark &
 /** A peer has the gaps under the key of the watermark, followed by this byte. */
 export const gapsSuffix = 2
 export const isGapsRow = (key: Uint8Array): boolean =>
-  key.length === 20 && key[0] === 0x60 && key[1] === 0 && key[2] === 1 && key[19] === gapsSuffix
+  key.length === 20 && systemRows.draftWatermarks.from.every((byte, i) => key[i] === byte) && key[19] === gapsSuffix

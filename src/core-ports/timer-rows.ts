@@ -6,9 +6,11 @@
  *   60 000b 02 | …    see `receipts.ts`
  *   60 000b 03 | id   see `timers/lease.ts`
  */
+
 import { type ByteRange, concatBytes, startsWith } from '../base/bytes.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { decodeText, encodeText } from '../base/text.ts'
+import { rangeOf, systemRows } from '../raft-group/system-rows.ts'
 import { decodeValue } from './encoding/value-decode.ts'
 import { encodeValue } from './encoding/value-encode.ts'
 import { EntryReader, lastKey } from './entries.ts'
@@ -30,13 +32,13 @@ export interface TimerRow {
   readonly claim?: { readonly by: string; readonly beats: number }
 }
 
-export const timerRows: ByteRange = { from: Uint8Array.of(0x60, 0, 0x0b), to: Uint8Array.of(0x60, 0, 0x0c) }
-export const pausedRow = Uint8Array.of(0x60, 0, 0x0b, 0)
-const prefix = Uint8Array.of(0x60, 0, 0x0b, 1)
-const behind = Uint8Array.of(0x60, 0, 0x0b, 2)
+export const pausedRow = systemRows.timersPaused.from
+const prefix = systemRows.timers.from
 /** Without the row that pauses them. */
-export const scheduledRows: ByteRange = { from: prefix, to: behind }
-export const receiptRows: ByteRange = { from: behind, to: Uint8Array.of(0x60, 0, 0x0b, 3) }
+export const scheduledRows: ByteRange = rangeOf(systemRows.timers)
+export const receiptRows: ByteRange = rangeOf(systemRows.timerReceipts)
+export const leaseRows = rangeOf(systemRows.timerLeases)
+export const timerRows: ByteRange = { from: pausedRow, to: leaseRows.to }
 const attemptsMax = 20
 
 export const timerRow = (id: string): Uint8Array => concatBytes(prefix, encodeText(id))

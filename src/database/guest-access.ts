@@ -14,6 +14,7 @@ import { optionsOf } from '../core-ports/option-names.ts'
 import { invalid, readDefaults, record, shown, timeoutMsDefault } from '../core-ports/options.ts'
 import { asPeer } from '../core-ports/peers-only.ts'
 import type { Backend, Data, Joining } from '../core-ports/ports.ts'
+import { systemRows } from '../raft-group/system-rows.ts'
 import { loadPart } from './load-part.ts'
 
 const idLengthMax = 512
@@ -24,13 +25,13 @@ const expiresInMsMax = 10 * 365 * expiresInMsDefault
  * The row of a blocked guest: 60 0004 | who.id. Its value is a time in ms since 1970: tokens that
  * were issued before are refused. Visitors without one are always refused.
  */
-export const blockedRow = (id: string): Uint8Array => concatBytes(Uint8Array.of(0x60, 0, 4), encodeText(id))
+export const blockedRow = (id: string): Uint8Array => concatBytes(systemRows.blockedGuests.from, encodeText(id))
 
 export const isGuestId = (id: string): boolean => /^[^:]+:./s.test(id) && id.length <= idLengthMax
 
 /** The row with the `ClockLead` of a guest's login: 60 0009 | name of the login. */
 export const leadRow = (id: string): Uint8Array =>
-  concatBytes(Uint8Array.of(0x60, 0, 9), encodeText(id.slice(0, id.indexOf(':'))))
+  concatBytes(systemRows.clockLeads.from, encodeText(id.slice(0, id.indexOf(':'))))
 
 /** How far a token's time of issue was ahead of the clock of a host, and when the host saw that. */
 export interface ClockLead {

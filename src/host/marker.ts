@@ -5,16 +5,17 @@
  * HOST3  In `ready`, a missing or damaged directory is never an empty room. The host gets the data
  *       from another host, or refuses the room and says so.
  */
+
 import { HarmonyError } from '../base/errors.ts'
-import { collectionsTag } from '../core-ports/encoding/range.ts'
 import { encodeValue } from '../core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../core-ports/entries.ts'
 import { readDefaults } from '../core-ports/options.ts'
 import { nextRow } from '../core-ports/own-row.ts'
 import type { CoreOp, Data } from '../core-ports/ports.ts'
+import { systemRows } from '../raft-group/system-rows.ts'
 import type { HostDisk, RoomPlace } from './ports.ts'
 
-export const markerRow = Uint8Array.of(collectionsTag, 0, 0x0c)
+export const markerRow = systemRows.hostMarkers.from
 
 export const markerOf = (id: string): CoreOp => ({ type: 'put', key: markerRow, value: encodeValue(id) })
 

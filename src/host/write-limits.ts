@@ -8,15 +8,16 @@
 
 import { assert } from '../base/assert.ts'
 import { Budget } from '../base/budget.ts'
+import { isInRange } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
-import { collectionsTag } from '../core-ports/encoding/range.ts'
 import { EntryReader } from '../core-ports/entries.ts'
-import { isNote } from '../core-ports/merge-notes.ts'
 import { readDefaults } from '../core-ports/options.ts'
 import type { CoreOp } from '../core-ports/ports.ts'
 import { decodeHead, isHead } from '../core-ports/replacement/rows.ts'
+import { scheduledRows } from '../core-ports/timer-rows.ts'
 import type { LocalCore } from '../peer-core/local-core.ts'
+import { isInRanges, systemRangesFor, systemTag } from '../raft-group/system-rows.ts'
 import { headBytes } from '../raft-group/versioned.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
 import { isKeyResult } from '../sync/server/call-results.ts'
@@ -32,13 +33,14 @@ export interface WriteLimitsHost {
   refused(error: LimitError): LimitError
 }
 
+const countedRanges = systemRangesFor('counted')
+
 /**
- * The catalog, and rows about guests, drafts and timers (60 0000 to 60 000f). A guest's delete
- * needs some of them, also in a full room. A new timer is data, because of its arguments. So are
- * the notes of merges, because members write them.
+ * A guest's delete needs some system rows, also in a full room. A new timer is data, because of its
+ * arguments, but a runner's change of one is not.
  */
 const isBookkeeping = (op: CoreOp): boolean =>
-  op.key[0] === collectionsTag && op.key[1] === 0 && op.key[2]! < 0x10 && !isScheduling(op) && !isNote(op.key)
+  op.key[0] === systemTag && (isInRange(op.key, scheduledRows) ? !isScheduling(op) : !isInRanges(op.key, countedRanges))
 
 /** Results under idempotency keys pile up, so they are data, unless their call deletes some. */
 function dataOf(ops: readonly CoreOp[]): readonly CoreOp[] {

@@ -13,6 +13,7 @@ import type { CoreOp, CoreReadOptions, Data } from '../core-ports/ports.ts'
 import {
   decodeTimer,
   isStoppedBy,
+  leaseRows,
   nextStops,
   pausedRow,
   rowsOf,
@@ -24,7 +25,7 @@ import {
   timerIdOf,
 } from '../core-ports/timer-rows.ts'
 import type { Cancel } from '../platform.ts'
-import { decodeLease, type Lease, leaseIdOf, leaseRows } from './lease.ts'
+import { decodeLease, type Lease, leaseIdOf } from './lease.ts'
 
 /** Nothing begins while one of these rows exists. An import brings timers before all their data. */
 export const ownStops: readonly Stop[] = [{ key: pausedRow }, { key: importRow }]

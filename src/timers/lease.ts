@@ -4,7 +4,7 @@
  *
  * TIME9  An action begins only when the former one of its id has ended, or its lease has expired.
  */
-import { type ByteRange, concatBytes, startsWith } from '../base/bytes.ts'
+import { concatBytes, startsWith } from '../base/bytes.ts'
 import { decodeText, encodeText } from '../base/text.ts'
 import { decodeValue } from '../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../core-ports/encoding/value-encode.ts'
@@ -12,7 +12,7 @@ import { EntryReader } from '../core-ports/entries.ts'
 import { readDefaults, timeoutMsDefault } from '../core-ports/options.ts'
 import { nextRow } from '../core-ports/own-row.ts'
 import type { CoreOp, Data } from '../core-ports/ports.ts'
-import type { Stop } from '../core-ports/timer-rows.ts'
+import { leaseRows, type Stop } from '../core-ports/timer-rows.ts'
 
 export interface Lease {
   /** These two identify the try. */
@@ -22,8 +22,7 @@ export interface Lease {
   readonly beats: number
 }
 
-const prefix = Uint8Array.of(0x60, 0, 0x0b, 3)
-export const leaseRows: ByteRange = { from: prefix, to: Uint8Array.of(0x60, 0, 0x0b, 4) }
+const prefix = leaseRows.from
 
 const leaseRow = (id: string): Uint8Array => concatBytes(prefix, encodeText(id))
 

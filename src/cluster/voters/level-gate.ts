@@ -10,16 +10,18 @@
  * Release 0.1 cannot read all of level 1. It stays in a room that uses none of the rest. In
  * any other, the leader removes it as for a higher level, and the members then refuse it.
  */
+
 import type { PeerId } from '../../base/ids.ts'
 import { firstReleaseLevel } from '../../base/levels.ts'
 import { membersOf } from '../../raft/configuration.ts'
+import { systemTag } from '../../raft-group/system-rows.ts'
 import type { GroupEngine, View } from '../../storage/engine.ts'
 import { leaderOf } from '../peer-types.ts'
 import type { VotersHost } from './host.ts'
 import { supportedLevel } from './raise.ts'
 
 /** Documents, and the rows of drafts and guests. Release 0.1 takes them for damaged keys. */
-const laterRows = Uint8Array.of(0x60)
+const laterRows = Uint8Array.of(systemTag)
 
 function hasLaterRows(view: View): boolean {
   let found = false

@@ -4,7 +4,7 @@
  * All keys begin with the tag 60, which no key of a user has (`core-ports/encoding/key.ts`), and
  * which sorts after all of those:
  *   60 0000              the catalog (`catalog.ts`)
- *   60 0001 to 60 000f   reserved
+ *   60 0001 to 60 000f   other rows (`raft-group/system-rows.ts`)
  *   60 nnnn id           a document (`stored-document.ts`)
  *   60 nnnn column… id   an entry of an index. Its value is the id, encoded: the end of the
  *                        document's key. In a unique index the key has no id, unless a column is
@@ -28,6 +28,7 @@ import { encodeKey, encodeKeyBriefly, partEnd } from '../../core-ports/encoding/
 import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { keyBytesMax } from '../../core-ports/limits.ts'
 import { isArray, shown } from '../../core-ports/options.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
 import { tooManyWords, wordsIn, wordsMax } from '../words/document-words.ts'
 import { isTextual, loadedTextRules, type TextOptions } from '../words/loaded.ts'
 import type { StoredIndex } from './catalog.ts'
@@ -52,7 +53,7 @@ const entriesMax = 1000
 /** An encoded word: 64 code points, a tag and an end. */
 const wordBytesMax = 258
 
-export const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
+export const catalogKey = systemRows.catalog.from
 
 export const prefixBytes = 3
 /** What all keys of a collection or an index begin with. */

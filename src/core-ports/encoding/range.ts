@@ -10,6 +10,7 @@
 import type { Key, Range } from '../../api/types.ts'
 import { type ByteRange, compareBytes, concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { systemTag } from '../../raft-group/system-rows.ts'
 import { isArray, unreadable } from '../options.ts'
 import { encodeKey } from './key.ts'
 
@@ -21,7 +22,7 @@ const firstKey = Uint8Array.of(0x10)
  * The tag before everything that belongs to collections (`src/collections/format/layout.ts`). No
  * key of a user has it, and it sorts after all of those. So this is where an open range ends.
  */
-export const collectionsTag = 0x60
+export const collectionsTag = systemTag
 const behindKeys = Uint8Array.of(collectionsTag)
 
 const behindEveryTag = Uint8Array.of(0xff)

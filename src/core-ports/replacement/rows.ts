@@ -8,13 +8,15 @@
  *   60 0008 01 | u32 part | u8 chunk   a part, in chunks: bytes space
  *                                    | varint ops { bool isDelete | bytes key | [bytes value] }
  */
+
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { type ByteRange, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { rangeOf, systemRows } from '../../raft-group/system-rows.ts'
 import type { CoreOp } from '../ports.ts'
 
-export const headRow = Uint8Array.of(0x60, 0, 8, 0)
-export const partRows: ByteRange = { from: Uint8Array.of(0x60, 0, 8, 1), to: Uint8Array.of(0x60, 0, 8, 2) }
+export const headRow = systemRows.stagedHead.from
+export const partRows: ByteRange = rangeOf(systemRows.stagedParts)
 /** Only a part with a single long value has several chunks. */
 export const chunkBytes = 240 * 1024
 

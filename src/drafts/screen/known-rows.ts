@@ -2,6 +2,7 @@
  * The rows of one version that a guest has. A key is present, absent or unknown. Keys are held as
  * text, which sorts like their bytes and is quicker to compare.
  */
+
 import { type ByteRange, copyBytes } from '../../base/bytes.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
@@ -9,6 +10,7 @@ import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
 import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import type { RowLayout } from '../../database/collection-layer.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
 
 export interface Row {
   readonly key: Uint8Array
@@ -47,7 +49,7 @@ interface Span {
 }
 
 /** As in `collections/format/layout.ts`, which drafts do not load. */
-export const catalogKey = Uint8Array.of(collectionsTag, 0, 0)
+export const catalogKey = systemRows.catalog.from
 const catalogText = keyText(catalogKey)
 const behindAll = '\uffff'
 /** No host stores rows of the collections that drafts create (`withProvisional`). */

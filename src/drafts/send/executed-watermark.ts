@@ -21,10 +21,11 @@ import { nextRow, onlyOf } from '../../core-ports/own-row.ts'
 import type { Backend, CoreReadOptions, CoreSnapshot } from '../../core-ports/ports.ts'
 import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../core-ports/serial-gaps.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import type { Inserted } from '../life/claims.ts'
 
-const prefix = [0x60, 0, 1]
+const prefix = systemRows.draftWatermarks.from
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 
 /** The id of the outbox, in hexadecimal digits, if the key is that of a watermark. */

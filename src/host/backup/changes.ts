@@ -5,22 +5,15 @@
  *   commit   varint version | varint time, ms since 1970
  *            | varint ops { u8 0 put, 1 delete | bytes key | [bytes value, if put] }
  */
+
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
-import { type ByteRange, isInRange } from '../../base/bytes.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
-import { collectionsTag as tag } from '../../core-ports/encoding/range.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
+import { isInRanges, rangesWithout } from '../../raft-group/system-rows.ts'
 
-const row = (number: number): Uint8Array => Uint8Array.of(tag, 0, number)
+export const roomRanges = rangesWithout('unsaved')
 
-/** All but 60 000c, which names the room, and 60 000f, the progress of an import. */
-export const roomRanges: readonly ByteRange[] = [
-  { from: Uint8Array.of(0x10), to: row(0x0c) },
-  { from: row(0x0d), to: row(0x0f) },
-  { from: row(0x10), to: Uint8Array.of(tag + 1) },
-]
-
-export const isSavedOp = ({ key }: CoreOp): boolean => roomRanges.some(range => isInRange(key, range))
+export const isSavedOp = ({ key }: CoreOp): boolean => isInRanges(key, roomRanges)
 
 export interface SavedCommit {
   readonly at: Timestamp

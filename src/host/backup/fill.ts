@@ -2,13 +2,13 @@
 
 import { levelOfBatch } from '../../backup/check.ts'
 import { isCatalog, replacingMark } from '../../core-ports/backup-rows.ts'
-import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { keysOf } from '../../core-ports/entries.ts'
 import { readDefaults, transferMs } from '../../core-ports/options.ts'
 import type { CoreOp, Data } from '../../core-ports/ports.ts'
 import { decodeHead, isCommitted, isHead } from '../../core-ports/replacement/rows.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
 import { inNewHistory } from '../../sync/server/guest-rows.ts'
 import { bytesOf, roomRanges } from './changes.ts'
 import type { EncryptedObjectStore } from './encrypted-object-store.ts'
@@ -16,7 +16,7 @@ import { type HighWaterMark, roomFolder } from './names.ts'
 import { type Replayed, replay, type Sink } from './replay.ts'
 
 /** Present in a room that was filled from a backup. */
-export const filledRow = Uint8Array.of(collectionsTag, 0, 0x0c, 0x62)
+export const filledRow = Uint8Array.of(...systemRows.hostMarkers.from, 0x62)
 
 const batchOps = 5000
 const batchBytes = 1024 * 1024

@@ -7,13 +7,15 @@
  * FORK10  The two rooms have different users. So a merge from the copy into a room without its last
  *       split neither deletes nor overwrites.
  */
+
 import { decodeIds } from '../../cluster/lockout.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { CoreReadOptions, Data } from '../../core-ports/ports.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
 import { changeIds, type Rows } from './rows.ts'
 
-export const splitsRow = Uint8Array.of(0x60, 0, 0x0a, 2)
+export const splitsRow = systemRows.splits.from
 const splitsMax = 8
 
 export const noteSplit = (rows: Rows, from: string, copy: string): Promise<void> =>

@@ -1,7 +1,8 @@
 /** Which rows the replica of a member has. Both ends know them. */
+
 import type { ByteRange } from '../../base/bytes.ts'
 import { dataRanges } from '../../core-ports/backup-rows.ts'
-import { collectionsTag } from '../../core-ports/encoding/range.ts'
+import { rangeOf, systemRows } from '../../raft-group/system-rows.ts'
 
 /** Keys, the catalog, documents and index entries. A member may read all of them. */
 export const replicatedRanges: readonly ByteRange[] = dataRanges
@@ -10,19 +11,14 @@ export const replicatedRanges: readonly ByteRange[] = dataRanges
  * The host makes up this row for each device: `Executed`, encoded as a value. Without it, a page
  * that is offline could not tell which of its drafts are part of the replica.
  */
-export const executedRow = Uint8Array.of(collectionsTag, 0, 2)
+export const executedRow = systemRows.visitors.from
 
 /** For each outbox of the device: its id, and its watermark (`core-ports/serial-gaps.ts`). */
 export type Executed = readonly (readonly [outbox: string, serial: number, gaps?: Uint8Array])[]
 
-const sealedRows = (kind: number) => ({
-  from: Uint8Array.of(collectionsTag, 0, 0x0e, kind),
-  to: Uint8Array.of(collectionsTag, 0, 0x0e, kind + 1),
-})
-
 /** Only the host can read these rows (`server/sealed-rows.ts`). */
-export const sealedTimers = sealedRows(1)
-export const sealedReceipts = sealedRows(2)
+export const sealedTimers = rangeOf(systemRows.sealedTimers)
+export const sealedReceipts = rangeOf(systemRows.sealedReceipts)
 
 /** The call with which a merge returns the values of sealed rows. */
 export const returnCall = '(sealed rows)'

@@ -9,23 +9,24 @@
  * The values are encoded like those of users. A row goes with its tab, or after 30 days
  * (`old-rows.ts`).
  */
+
 import { sha256 } from '@noble/hashes/sha2.js'
 import { ByteWriter } from '../../base/byte-codec.ts'
 import { concatBytes, equalBytes, startsWith } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeText } from '../../base/text.ts'
-import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { rangeOf, systemRows } from '../../raft-group/system-rows.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 
-const prefix = Uint8Array.of(collectionsTag, 0, 0x0d)
-export const resultRows = { from: prefix, to: Uint8Array.of(collectionsTag, 0, 0x0e) }
+export const resultRows = rangeOf(systemRows.callResults)
+const prefix = resultRows.from
 
 export const tabResultRow = (visitor: string, run: string): Uint8Array =>
   concatBytes(prefix, Uint8Array.of(0), encodeText(visitor + run))

@@ -14,28 +14,26 @@
  * The values are encoded like those of users. A write of a guest checks and changes these rows
  * together with its data.
  */
+
 import { concatBytes, isInRange } from '../../base/bytes.ts'
 import { encodeText } from '../../base/text.ts'
-import { collectionsTag } from '../../core-ports/encoding/range.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { Stop } from '../../core-ports/timer-rows.ts'
+import { rangeOf, systemRows } from '../../raft-group/system-rows.ts'
 
-const rowKey = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>
-  concatBytes(Uint8Array.of(collectionsTag, 0, number), ...parts)
-
-export const visitorRow = (visitor: string): Uint8Array => rowKey(2, encodeText(visitor))
-export const rulesRow = rowKey(3)
+export const visitorRow = (visitor: string): Uint8Array => concatBytes(systemRows.visitors.from, encodeText(visitor))
+export const rulesRow = systemRows.rules.from
 export const usedKeyRow = (id: string, key: string): Uint8Array =>
-  rowKey(6, encodeText(id), Uint8Array.of(0), encodeText(key))
+  concatBytes(systemRows.usedKeys.from, encodeText(id), Uint8Array.of(0), encodeText(key))
 
 /** Rules and blocked guests: each host watches them. */
-export const watchedRows = { from: rulesRow, to: rowKey(5) }
+export const watchedRows = { from: rulesRow, to: systemRows.blockedGuests.to }
 
 /** Rows that a host deletes after a while. */
-export const visitorRows = { from: rowKey(2), to: rulesRow }
-export const usedKeyRows = { from: rowKey(6), to: rowKey(7) }
+export const visitorRows = rangeOf(systemRows.visitors)
+export const usedKeyRows = rangeOf(systemRows.usedKeys)
 
 export interface RulesInForce {
   readonly version: number
@@ -116,7 +114,7 @@ export function afterWrite(
   }
 }
 
-const rowsWithVersions = { from: visitorRows.from, to: rowKey(4) }
+const rowsWithVersions = { from: visitorRows.from, to: systemRows.rules.to }
 
 /**
  * A row from a backup, for a database whose versions count anew. A tab's last write gets the

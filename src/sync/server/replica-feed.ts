@@ -13,12 +13,12 @@ import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryPacker, EntryReader } from '../../core-ports/entries.ts'
 import { latestVersion } from '../../core-ports/latest-version.ts'
-import { noteRows } from '../../core-ports/merge-notes.ts'
 import { inState } from '../../core-ports/options.ts'
 import type { CoreOp, CoreReadOptions, Cursor, Data } from '../../core-ports/ports.ts'
-import { receiptRows, scheduledRows, timerRows } from '../../core-ports/timer-rows.ts'
+import { timerRows } from '../../core-ports/timer-rows.ts'
 import { type CoreBatch, packBatches, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
+import { rangesFor } from '../../raft-group/system-rows.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
 import { ForGuest } from '../protocol/errors.ts'
@@ -86,8 +86,8 @@ export class ReplicaFeed {
     this.rights = rights
     this.deviceRow = visitorRow(visitor)
     const device = { from: this.deviceRow, to: keySuccessor(this.deviceRow) }
-    this.ranges = [...replicatedRanges, device, ...(sealed ? [scheduledRows, receiptRows, noteRows] : [])].sort(
-      (a, b) => compareBytes(a.from!, b.from!),
+    this.ranges = [...(sealed ? rangesFor('replicated') : replicatedRanges), device].sort((a, b) =>
+      compareBytes(a.from!, b.from!),
     )
   }
 
