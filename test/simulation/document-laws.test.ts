@@ -44,6 +44,7 @@ const kept = [
   [71100177, 94],
   [71100185, 13],
   [71910006, 22],
+  [71920016, 38],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

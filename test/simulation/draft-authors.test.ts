@@ -197,6 +197,19 @@ describe('D29', () => {
       expect(await newer.send()).toEqual(['ok'])
     })
 
+  const listed = (more: object) =>
+    release(z.object({ id, list: z.array(z.object({ name: z.string().trim(), ...more })) }))
+  story('peer', 'an older tab does not remove an element for lack of a new field', listed({}), async given => {
+    const [older, newer] = [await given.open(), await given.open(listed({ tag: text }))]
+    const note = { id: 1, list: [{ name: 'a', tag: 'new' }] }
+    await newer.db.collections.notes.put(note)
+    newer.db.mutate.pluck({ name: 'a ' })
+    void older.send()
+    await given.sleep(20_000)
+    expect(await newer.send()).toEqual(['ok'])
+    expect(await given.stored.get(1)).toEqual(note)
+  })
+
   const styled = (name: string) => z.object({ id, style: z.object({ [name]: text }).default({ [name]: 'serif' }) })
   story('peer', 'a shown default gets the new names of its fields', release(styled('font')), async given => {
     const { db, show } = await given.open()

@@ -221,24 +221,24 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
   const before = (valueAt(stored, place) ?? []) as unknown[]
   const present = new ValueSet(before)
   const missed = operands.filter(one => !present.has(one))
-  if (missed.length === 0) return value
+  if (missed.length === 0 || before.length === 0) return value
   const doubts = missed.map((): string | undefined => undefined)
   const current = new Set<number>()
   const removed = new ValueSet(operands)
   const found = new Set<number>()
-  for (const parse of parsersAt(definition, place, 'elements', update.known)) {
-    const [outputs, second, elements] = [yield* parse(missed), yield* parse(missed), yield* parse(before)]
-    // A field that only the author declares tells elements apart, too.
-    const given = withValueAt(update.known, place, missed)
-    const made = withValueAt(
+  const documentWith = (values: readonly unknown[], outputs: readonly unknown[] = []): Fields =>
+    withValueAt(
       update.known,
       place,
-      missed.map((one, i) => outputs[i] ?? one),
+      values.map((one, i) => outputs[i] ?? one),
     )
-    const meant = valueAt(update.withAuthors(made, given), place) as unknown[]
-    if (missed.every(one => update.doubtOf(one) === undefined))
-      defaults?.defaults.author?.onWrite(definition.name, given, made, stored)
+  // A field that only the author declares tells elements apart, too.
+  const asAuthors = (values: readonly unknown[], outputs: readonly unknown[]) =>
+    valueAt(update.withAuthors(documentWith(values, outputs), documentWith(values)), place) as unknown[]
+  for (const parse of parsersAt(definition, place, 'elements', update.known)) {
+    const [outputs, second] = [yield* parse(missed), yield* parse(missed)]
     // A stored element may be older than a default, or have fields of a newer schema.
+    const [meant, elements] = [asAuthors(missed, outputs), asAuthors(before, yield* parse(before))]
     const [known, sought] = [new ValueSet(elements), new ValueSet([])]
     for (const [i, output] of outputs.entries()) {
       if (output === undefined) continue
@@ -260,10 +260,16 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
       else if (drawnIn(missed[i], output, second[i]).some(mayVary))
         doubts[i] ??= 'lacks a value that the schema generates'
     }
-    for (const [i, element] of elements.entries()) if (sought.has(element)) removed.add(before[i])
+    const matched = before.filter((_, i) => sought.has(elements[i]))
+    for (const element of matched) removed.add(element)
+    if (missed.some(one => update.doubtOf(one) !== undefined)) continue
+    // The run of a mutator stops if either side of the comparison has lost such a field.
+    const compared = [...matched, ...missed]
+    const made = documentWith(compared, [...elements.filter(one => sought.has(one)), ...outputs])
+    defaults?.defaults.author?.onWrite(definition.name, documentWith(compared), made, stored)
   }
   const doubt = missed
-    .map((one, i) => (before.length > 0 ? update.doubtOf(one, current.has(i)) : undefined) ?? doubts[i])
+    .map((one, i) => update.doubtOf(one, current.has(i)) ?? doubts[i])
     .find((one, i) => one !== undefined && !found.has(i))
   if (doubt === undefined) return before.filter(one => !removed.has(one))
   throw refusal(

@@ -115,7 +115,14 @@ describe('over a migration and the write of another user', () => {
 
 it('arrayRemove does not take a default of 1970 for the clock', async () => {
   const schema = z.object({ id: z.string(), list: z.array(z.object({ seen: z.date().default(new Date(0)) })) })
-  expect(await direct(schema, { id: 'a', list: [] }, { list: arrayRemove({}) })).toEqual({ id: 'a', list: [] })
+  const row = { id: 'a', list: [{ seen: new Date(5) }] }
+  expect(await direct(schema, row, { list: arrayRemove({}) })).toEqual(row)
+})
+
+it('arrayRemove succeeds on an empty list, although its operand lacks a generated id', async () => {
+  const schema = z.object({ id: z.string(), list: z.array(z.object({ id: z.string().default(newId) })) })
+  for (const update of [direct, asDraft, migrated])
+    expect(await update(schema, { id: 'a', list: [] }, { list: arrayRemove({}) })).toEqual({ id: 'a', list: [] })
 })
 
 describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure }) => {
@@ -413,6 +420,14 @@ describe('an older tab', () => {
     const argument = drafted(listOf({ b: z.string().optional() }), { list: arrayRemove({ a: 'x', b: 'y' }) })
     const row = { id: 'a', list: [{ a: 'x' }] }
     expect(await run(listOf({}), argument, row)).toEqual(row)
+  })
+
+  it('does not remove an element that has a field of the author which the operand lacks', async () => {
+    const listOf = (more: object) =>
+      z.object({ id: z.string(), list: z.array(z.object({ a: z.string().trim(), ...more })) })
+    const argument = drafted(listOf({ b: z.string().optional() }), { list: arrayRemove({ a: 'x ' }) })
+    const row = { id: 'a', list: [{ a: 'x', b: 'y' }] }
+    expect(await run(listOf({}), argument, { id: 'a', list: [{ a: 'x' }, ...row.list] })).toEqual(row)
   })
 
   it('drops the new field of the variant that a put leaves', async () => {

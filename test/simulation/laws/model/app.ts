@@ -1,6 +1,6 @@
 /** What an app declares for its one collection, and how its second release changes that. */
 import { type Field, fieldsFor, type Library, type ObjectShape, type Shape } from './schema.ts'
-import { type Fields, isFields, mapFields } from './values.ts'
+import { type Fields, isFields, known, mapFields } from './values.ts'
 
 export interface App {
   readonly library: Library
@@ -49,7 +49,7 @@ function converted(shape: Shape, value: unknown, release: Release): unknown {
     const { name } = field
     if (next[name] === undefined) continue
     if (field !== release.field) next[name] = converted(field.shape, next[name], release)
-    else if (release.kind === 'number to text' && next[name] !== null) next[name] = String(next[name])
+    else if (release.kind === 'number to text' && next[name] !== null) next[name] = String(known(next[name]))
     else if (release.kind === 'rename') {
       next[newName] = next[name]
       delete next[name]

@@ -88,7 +88,8 @@ function matchesOf(shape: Shape, list: readonly unknown[], element: unknown, run
     if (found.length > 0) return found
   }
   if (parsed instanceof Refusal) run.doubt('an element to remove is invalid')
-  if (contains(parsed, part => part instanceof Unknown)) refuse('an element to remove lacks a generated default')
+  if (list.length > 0 && contains(parsed, part => part instanceof Unknown))
+    refuse('an element to remove lacks a generated default')
   run.onAbsent(element)
   return []
 }

@@ -76,10 +76,12 @@ class Run {
   readonly absent: unknown[] = []
   private readonly before: State
   private readonly defaults: Defaults
+  private readonly textField: Field | undefined
   private readonly doubt = (cause: Doubt): void => void this.doubts.push(cause)
 
-  constructor(before: State, defaults: Defaults) {
+  constructor(before: State, defaults: Defaults, textField: Field | undefined) {
     this.before = before
+    this.textField = textField
     this.defaults = defaults
     this.documents = new Map(before.documents)
   }
@@ -98,6 +100,7 @@ class Run {
   private changing(id: string): Changing {
     return {
       library: this.before.app.library,
+      textField: this.textField,
       generate: (...place) => this.defaults.of(id, ...place),
       doubt: this.doubt,
       onAbsent: element => void this.absent.push(element),
@@ -131,8 +134,8 @@ class Run {
   }
 }
 
-export function verdictOn(before: State, call: Call, defaults = new Defaults()): Verdict {
-  const run = new Run(before, defaults)
+export function verdictOn(before: State, call: Call, defaults = new Defaults(), textField?: Field): Verdict {
+  const run = new Run(before, defaults, textField)
   const { documents, doubts, absent } = run
   const verdict = attempt(() => {
     const result = run.call(call)

@@ -53,6 +53,8 @@ export class Queue {
   private readonly lost = new Map<unknown, 'refused' | 'moved'>()
   /** Whether a run has generated defaults, and not the call. */
   private hasGenerated = false
+  /** Whether a draft was refused, or has committed although its author's schema refuses it. */
+  private hasDiverged = false
   private readonly refused: Pending[] = []
 
   constructor(journey: Journey) {
@@ -65,6 +67,7 @@ export class Queue {
     const { call, screen } = draft
     const shownId = idOf(call, screen)
     if (wasRefused) this.refused.push(draft)
+    this.hasDiverged ||= wasRefused || verdictOn(state, call) instanceof Refusal
     this.hasGenerated ||= draft.isMutator
     if (wasRefused && 'document' in call) this.lost.set(shownId, 'refused')
     else if (shownId !== idOf(call, state)) this.lost.set(shownId, 'moved')
@@ -77,7 +80,7 @@ export class Queue {
     const loss = isMutator || call.method === 'insert' ? undefined : this.lost.get(idOf(call, screen))
     if (loss === 'moved' && isWatched && screen.documents.has(idOf(call, screen) as string))
       return new Refusal('the mutator has created another id', ['ABSENT'])
-    const hasOtherBase = hasRival || this.refused.length > 0
+    const hasOtherBase = hasRival || this.hasDiverged
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
     if (
       loss !== undefined ||
@@ -91,7 +94,9 @@ export class Queue {
     else if (release && isHitBy(release, draft, hasOtherBase || this.journey.mayLackBase))
       doubts.push('a converted field may differ from its base')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
-    const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults)
+    // The argument of a mutator is not migrated.
+    const textField = isMutator && release?.kind === 'number to text' ? release.field : undefined
+    const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults, textField)
     if (verdict instanceof Refusal)
       return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict
     if (verdict.absent.length > 0) {

@@ -1,6 +1,6 @@
 /** A schema as plain data, and what it makes of an input. `validators.ts` builds the real ones. */
 import { type Fields, isFields, mapFields, Unknown } from './values.ts'
-import { type Doubt, refuse } from './verdict.ts'
+import { attempt, type Doubt, Refusal, refuse } from './verdict.ts'
 
 export type Library = 'zod' | 'valibot' | 'arktype'
 
@@ -31,6 +31,8 @@ export interface Field {
 
 export interface Parsing {
   readonly library: Library
+  /** A number that is a text in the release which runs the call. */
+  readonly textField?: Field | undefined
   /** Returns the same default whenever the model runs this call again. */
   generate(input: object, field: Field, isOfChange: boolean): Unknown
   doubt(cause: Doubt): void
@@ -101,13 +103,20 @@ export function parse(shape: Shape, value: unknown, parsing: Parsing): unknown {
   }
 }
 
+/** The model keeps the author's schema, so it wraps a text that only the later release takes. */
+function parseField(field: Field, value: unknown, parsing: Parsing): unknown {
+  const own = () => parse(field.shape, value, parsing)
+  const isLater = field === parsing.textField && typeof value === 'string' && attempt(own) instanceof Refusal
+  return isLater ? Object.assign(new Unknown(), { value }) : own()
+}
+
 /** @param input The caller's object to which generated defaults belong. @throws Refusal */
 export function parseObject(shape: ObjectShape, value: Fields, parsing: Parsing, input: object = value): Fields {
   const output: Record<string, unknown> = {}
   for (const field of fieldsFor(shape, value) ?? invalid()) {
     const { name, presence } = field
     if (value[name] === null && presence === 'nullable') output[name] = null
-    else if (value[name] !== undefined) output[name] = parse(field.shape, value[name], parsing)
+    else if (value[name] !== undefined) output[name] = parseField(field, value[name], parsing)
     else if (presence === 'constant') output[name] = constantOf(field.shape)
     else if (presence === 'generated') output[name] = parsing.generate(input, field, input !== value)
     else if (presence !== 'optional') invalid()
