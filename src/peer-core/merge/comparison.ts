@@ -63,6 +63,11 @@ export class Comparison {
     return (await this.nextUnknown(from)) ?? this.lastBatch(from)
   }
 
+  /** Whether the room lacks commits that were not allowed to come along. */
+  async hasRefused(): Promise<boolean> {
+    return (await this.allRelations()).some(({ changes }) => changes === 'refused')
+  }
+
   /** FORK6 */
   private async nextUnknown(from: number): Promise<PlacedBatch | undefined> {
     const { file } = this
@@ -89,11 +94,15 @@ export class Comparison {
   /** It stands for the deletions. A tab of 0.4 passes over it. */
   private async lastBatch(from: number): Promise<PlacedBatch | undefined> {
     if (from === endOffset) return undefined
-    const relations = await Promise.all([...this.file.branches.values()].map(({ space }) => this.relationOf(space)))
+    const relations = await this.allRelations()
     const forks = relations.flatMap(({ fork, changes }) => (changes === 'repeated' && fork) || [])
     if (forks.length > 0)
       return { space: none, collection: none, source: 0, items: [], at: from, next: endOffset, forks }
     return undefined
+  }
+
+  private allRelations(): Promise<readonly Relation[]> {
+    return Promise.all([...this.file.branches.values()].map(({ space }) => this.relationOf(space)))
   }
 
   private relationOf(space: Uint8Array): Promise<Relation> {

@@ -61,7 +61,7 @@ export interface StagingHost {
 /** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
 const stalledMs = 30_000
 const leftBehind =
-  'this device had changes that the moved room lacks, and a lost device may have made them. They were not brought along: cluster.conflicts() lists them'
+  'this device had changes that the moved room lacks, and a lost device may have made them. They were not brought along: cluster.conflicts() lists its edits'
 
 export class Staging {
   private readonly host: StagingHost
@@ -277,13 +277,13 @@ export class Staging {
         const comparison = new Comparison({ core, life, isAlone: this.isAlone }, current, fate === 'prove')
         const batch = await comparison.nextBatch(from)
         if (batch !== undefined) return batch
+        // The caller of such a join gets no list of conflicts.
+        if (await comparison.hasRefused()) this.host.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
       }
       this.addedTo = this.host.life.peer.cluster
       // An older file would count again without this one.
       await this.keepOnly(current)
       const hasConflicts = (await current.conflicts(0)) !== undefined
-      // The caller of such a join gets no list of conflicts.
-      if (hasConflicts && fate === 'prove') this.host.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
       await this.keepOnly(
         hasConflicts ? await this.write('', { batches: all(at => current.conflicts(at), 0) }) : undefined,
       )

@@ -290,12 +290,21 @@ function proceed(machine: Machine, change: Change): void {
   machine.effects.push({ type: 'start', job })
 }
 
+/**
+ * The queued calls that fail with a change. A `share` that has waited for one room must not found
+ * another, and a founding would only fail again.
+ */
+const failingAlong: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
+  join: ['share'],
+  share: ['share'],
+  switch: ['share'],
+  return: ['share'],
+  founding: ['share', 'join', 'move'],
+}
+
 function end(machine: Machine, { kind, callers, error }: Change): void {
   machine.change = undefined
-  // A `share` that has waited for a room must not found another one. Others would fail alike.
-  const isAffected = ({ type }: Call): boolean =>
-    kind === 'founding' ? type === 'join' || type === 'share' || type === 'move' : type === 'share' && kind !== 'leave'
-  const failed = error === undefined || kind === 'sealing' ? [] : machine.queue.filter(isAffected)
+  const failed = error === undefined ? [] : machine.queue.filter(({ type }) => failingAlong[kind]?.includes(type))
   machine.queue = machine.queue.filter(call => !failed.includes(call))
   for (const call of [...callers, ...failed]) {
     const hasLink = call.type === 'share' || call.type === 'move'
@@ -322,7 +331,8 @@ function finish(machine: Machine, change: Change, { job, error, sealed }: Extrac
     return end(machine, change)
   }
   const jobs = undo(machine, change, job)
-  proceed(machine, { ...failed, kind: jobs.length > 0 && change.kind !== 'sealing' ? 'return' : 'remember', jobs })
+  if (jobs.length === 0) return end(machine, failed)
+  proceed(machine, { ...failed, kind: change.kind === 'sealing' ? 'remember' : 'return', jobs })
 }
 
 const isInBackground = ({ callers }: Change): boolean =>
@@ -376,7 +386,7 @@ function takeUpCalls(machine: Machine): void {
   for (let at = 0; at < machine.queue.length && !machine.effects.some(({ type }) => type === 'start'); ) {
     const { change, queue } = machine
     const call = queue[at]!
-    if (change !== undefined && (call.type === 'share' ? awaitsLink(machine, change, call) : mustWait(change, call))) {
+    if (change !== undefined && mustWait(machine, change, call)) {
       at++
       continue
     }
@@ -398,16 +408,15 @@ function takeUpCalls(machine: Machine): void {
   }
 }
 
-function mustWait(change: Change, call: Call): boolean {
+function mustWait(machine: Machine, change: Change, call: Call): boolean {
   if (call.type === 'move' && isMoving(change)) return false
   // The database has to open, also if a full disk holds up its move.
-  if (call.type === 'join' && call.join.background === true && change.kind === 'founding') return false
-  return !isInterruptible(change)
-}
-
-function awaitsLink({ view }: Machine, change: Change, { isOverdue }: Extract<Call, { type: 'share' }>): boolean {
+  if (call.type === 'join' && change.kind === 'founding') return !changesNothing(machine, call.join)
   if (!isInterruptible(change)) return true
-  return change.kind === 'sealing' ? isOverdue !== true : change.callers.length > 0 || view.stay === undefined
+  if (call.type !== 'share') return false
+  // It returns the link that the change ends with.
+  if (change.kind === 'sealing') return call.isOverdue !== true
+  return change.callers.length > 0 || machine.view.stay === undefined
 }
 
 /** @throws HarmonyError It refuses the call. */
@@ -495,7 +504,7 @@ function join(machine: Machine, given: JoinCall): void {
   const isAgain = isIn(stay, join) && (join.link ?? links.remembered) !== undefined
   // Nothing has happened yet, so the caller's join takes the place of the search.
   const replaces = isAgain && view.isSearching && (join.background !== true || join.onConflict !== stay!.onConflict)
-  if (view.isOver || machine.change?.kind === 'founding' || (isAgain && !replaces)) return pass(machine, call)
+  if (view.isOver || (isAgain && !replaces)) return pass(machine, call)
   if (leadsAway(join.link, view.home) && !replaces) return switchTo(machine, call)
   const isRedirected = stay !== undefined && formerRoomIn(join.link, stay) !== undefined
   if ((stay !== undefined || view.isForked) && !replaces && !isRedirected) return pass(machine, call)

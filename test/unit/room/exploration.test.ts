@@ -47,7 +47,13 @@ const faults: readonly (readonly [rule: string, how: string, scene: keyof typeof
       "remembered!.onConflict === 'merge' ? 'add' : 'prove'",
       "'add'",
     ],
-    ['SEAL6', 'the new link is stored too late', 'a move beside a switch', "{ type: 'flush' }, store(links),", ''],
+    [
+      'SEAL6',
+      'a room is sealed before that is stored',
+      'a move beside a switch',
+      "store({ ...links, remembered: { ...old, move: { stage: 'sealing', to: link, force } } }),",
+      '',
+    ],
   ]
 
 afterAll(removeBundles)
