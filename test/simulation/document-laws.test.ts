@@ -45,6 +45,7 @@ const kept = [
   [71100185, 13],
   [71910006, 22],
   [71920016, 38],
+  [71920046, 60],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

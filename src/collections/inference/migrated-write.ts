@@ -9,7 +9,15 @@
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { areTimesInOrder, fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
+import {
+  areTimesInOrder,
+  fieldOf,
+  isRecord,
+  isSame,
+  valueAt,
+  withoutFieldAt,
+  withoutUndefined,
+} from '../format/values.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
@@ -33,6 +41,7 @@ import {
   varied,
 } from './probes.ts'
 import { upgraded } from './revision.ts'
+import { missingIn } from './unknown-fields.ts'
 import { assertDerivedInSource, assertDetermined, completed, undetermined } from './without-base.ts'
 
 export interface OldWrite {
@@ -323,9 +332,12 @@ async function asStored(probes: Probes, { input, results }: Sample): Promise<Fie
 async function validatedMerge({ probes, old, current }: Merging, given: Fields, update: Update): Promise<Fields> {
   const { definition } = probes
   const { made } = await carriedOut(probed(definition, given))
-  const isKept = ([name, value]: [string, unknown]): boolean =>
-    isSame(value, fieldOf(given, name)) && !isSame(value, fieldOf(made, name) ?? value)
-  const outputs = Object.entries(old.isOutput ? withoutUndefined(old.fields) : {}).filter(isKept)
+  // As in a migration, what this schema strips is dropped. K6 would keep it if it counted as stored.
+  const declared = missingIn(made, given).reduce(withoutFieldAt, given)
+  const outputs = Object.entries(old.isOutput ? withoutUndefined(old.fields) : {})
+    .filter(([name, value]) => isSame(value, fieldOf(given, name)))
+    .map(([name]) => [name, fieldOf(declared, name)] as const)
+    .filter(([name, value]) => !isSame(value, fieldOf(made, name) ?? value))
   const stored = { ...current, ...Object.fromEntries(outputs) }
   const names = Object.keys({ ...stored, ...given }).filter(
     name => !isSame(fieldOf(given, name), fieldOf(stored, name)),

@@ -55,6 +55,14 @@ async function checkSame(drawn: Case, own: Played): Promise<void> {
     throw new Violation('Same', `a direct call decides otherwise where ${doubt}`, own.lines)
 }
 
+/** Documents are compared after the last draft, which may have overwritten an earlier fault. */
+async function hidesFault(drawn: Case, build: Build): Promise<boolean> {
+  for (let length = 1; length < drawn.offline.length; length++)
+    if ((await play({ ...drawn, offline: drawn.offline.slice(0, length), later: [] }, [build, build])).violation)
+      return true
+  return false
+}
+
 async function checkReleased(drawn: Case, own: Played, released: Build): Promise<void> {
   const hasChosenToRefuse = own.decisions.some(({ cause, doubt }) => cause && doubt && !rightByLuck.includes(doubt))
   const handsOver = drawn.sender === 'reloaded page' && drawn.offline.length > 0
@@ -62,7 +70,7 @@ async function checkReleased(drawn: Case, own: Played, released: Build): Promise
   const old = await play(drawn, [released, released])
   if (old.violation) return
   const cause = firstDifference(own, old)?.cause
-  if (cause !== undefined && !rightByLuck.includes(cause))
+  if (cause !== undefined && !rightByLuck.includes(cause) && !(await hidesFault(drawn, released)))
     throw new Violation('Released', `the release has the effect where ${cause}`, own.lines)
   if (!handsOver) return
   const isUpgrade = drawn.release.seed % 2 === 0

@@ -113,6 +113,14 @@ describe('over a migration and the write of another user', () => {
   })
 })
 
+it('an older draft stores no nested field that the new version has dropped', async () => {
+  const older = z.object({ id: z.string(), look: z.object({ size: z.number(), label: z.string() }) })
+  const base = { id: 'a', look: { size: 1, label: 'old' } }
+  const argument = { ...drafted(older, { look: { size: 2, label: 'new' } }), base }
+  const schema = z.object({ id: z.string(), look: z.object({ size: z.number() }) })
+  expect(await run(schema, argument, schema.parse(base), 2)).toEqual({ id: 'a', look: { size: 2 } })
+})
+
 it('arrayRemove does not take a default of 1970 for the clock', async () => {
   const schema = z.object({ id: z.string(), list: z.array(z.object({ seen: z.date().default(new Date(0)) })) })
   const row = { id: 'a', list: [{ seen: new Date(5) }] }
