@@ -9,6 +9,12 @@ import { keptPlan, keptPlans } from './lifetime-seeds.ts'
 const told: Readonly<Record<string, string>> = {
   'forked-peer-decides.json': 'will end a conflict',
   'forgotten-vote.json': 'recovers, because',
+  'merge-cancelled-twice.json': 'the merge of cy is cancelled',
+  'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
+  'reads-amid-a-replace.json': 'restores a large file',
+  'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
+  'switch-cut-short.json': 'the switch of bob will meet',
+  'witness-put-back-before-a-move.json': 'ada recovers',
 }
 
 it.each(keptPlans)('an app keeps its promises in $name, $plan.setup', async ({ name, plan, flags }) => {

@@ -26,14 +26,14 @@ export class Context {
   readonly drafts = new Map<string, { readonly edit: Edit; readonly args: unknown }>()
   /** The users who have been removed. They may hear of their return much later. */
   readonly removed = new Set<string>()
-  /** The peers whose app has chosen `discard-local`. */
-  readonly discarding = new Set<string>()
   /** The latest release, and the one that a reloaded page gets. They differ after a rollback. */
   newest: Release = []
   published: Release = []
   /** The latest link of a room of peers. */
   link: string | undefined
-  /** From a call of `move` until all devices have its link. */
+  /** The former links of a room with a witness, which moves without `force` have sealed. */
+  readonly sealedLinks: string[] = []
+  /** From a call of `move` until all devices have its link, or while one device changes rooms. */
   isMoving = false
   /** The time that the calendar has skipped. */
   skippedMs = 0
@@ -113,6 +113,22 @@ export class Context {
       work,
       this.sleep(limitMs).then(() => Promise.reject(new NoAnswer(`no answer in ${limitMs} ms`))),
     ])
+  }
+
+  /** What the users of this run answer to a conflict. */
+  get onConflict(): 'merge' | 'discard-local' {
+    return this.plan.seed % 3 === 0 ? 'discard-local' : 'merge'
+  }
+
+  /** The user of the device has heard of a conflict, and gives that answer. */
+  decide(device: string): Context['onConflict'] {
+    const { forks, onConflict, history } = this
+    if (forks.length === 0) this.crash(`${device} reports a conflict, but the room has one history`)
+    // Either side may yield, and both can commit until then.
+    if (this.hasPeers || this.plan.setup === 'alone') for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
+    this.notify(device)
+    if (this.hasPeers && onConflict === 'discard-local') history.discarding.add(device)
+    return onConflict
   }
 
   notify(device: string): void {

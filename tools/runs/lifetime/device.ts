@@ -12,7 +12,9 @@ import { type Context, said } from './context.ts'
 import { Line, type Listener } from './line.ts'
 import { Login } from './login.ts'
 import { type OnConflict, type Opening, openMember, openPeer, openStore } from './open.ts'
-import type { Delay, Edit } from './oracle/history.ts'
+import type { Excuse } from './oracle/excuses.ts'
+import type { Edit } from './oracle/history.ts'
+import { hasShownData } from './oracle/presence.ts'
 import { Page } from './page.ts'
 import { Profile } from './profile.ts'
 import { addedBy, type Change, type Release } from './releases.ts'
@@ -40,8 +42,12 @@ export class Device {
   release: Release
   /** `busy`: an event closes, freezes or restarts it, and other such events leave it alone. */
   state: 'free' | 'busy' | 'frozen' = 'free'
-  /** The latest disturbance of its pages. */
-  delay: Delay | undefined
+  /** Until when each disturbance of its pages has lasted. */
+  readonly delays = new Map<Excuse, number>()
+  /** From its `leave` until it has merged back. */
+  isAway = false
+  /** The room has moved, so its user decides no conflict of the old one. */
+  awaitsLink = false
   /** A page has heard that the room has another history, and the app has yet to decide. */
   hasConflict = false
   private readonly context: Context
@@ -96,6 +102,11 @@ export class Device {
     return this.place.type === 'apart'
   }
 
+  get hasShownData(): boolean {
+    const { history, nowMs } = this.context
+    return this.pages.some(({ viewer }) => hasShownData(history, viewer.store, nowMs))
+  }
+
   get isGuest(): boolean {
     return this.place.type === 'host' && this.context.plan.guests?.includes(this.place.user) === true
   }
@@ -111,6 +122,11 @@ export class Device {
   get isMergingSlowly(): boolean {
     const { line } = this
     return this.isMergingIntoHost && line.state === 'up' && line.shape.bytesPerMs <= 300
+  }
+
+  /** The app has called `leave`, or switches to a new link, and so has ended that call itself. */
+  isEndedByLeave(error: unknown): boolean {
+    return (this.isAway || this.awaitsLink) && isHarmonyError(error, 'NOT_MEMBER')
   }
 
   awaitsToken(page: Page): boolean {

@@ -13,12 +13,13 @@ import type { LedgerCall } from './oracle/history.ts'
  */
 export async function callLedger(
   context: Context,
-  { db, name, state, isApart }: Device,
+  device: Device,
   type: LedgerCall['type'],
   ballastBytes = 0,
 ): Promise<boolean> {
+  const { db, name, state, isApart, isAway } = device
   // A newcomer commits to its own data until it has found its room.
-  if (db === undefined || state === 'frozen' || isApart || db.cluster.status().health === 'solo') return false
+  if (db === undefined || state === 'frozen' || isApart || isAway || db.cluster.status().health === 'solo') return false
   const call: LedgerCall = { type, device: name, madeMs: context.nowMs }
   const number = context.history.ledger.push(call) - 1
   const work =
@@ -38,7 +39,7 @@ export async function callLedger(
     error => {
       if (!isHarmonyError(error)) return context.crash(error)
       call.isRefused = !error.maybeCommitted
-      context.failure('call', `${type} ${number} of ${name}`)(error)
+      if (!device.isEndedByLeave(error)) context.failure('call', `${type} ${number} of ${name}`)(error)
     },
   )
   await Promise.race([recorded, context.sleep(15_000)])

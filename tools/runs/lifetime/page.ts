@@ -7,12 +7,14 @@ import { type Context, codeOf, said } from './context.ts'
 import { userOf } from './login.ts'
 import type { Excuse } from './oracle/excuses.ts'
 import type { Delay, Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
+import { hasNotes } from './oracle/presence.ts'
 import { type Release, versionOf } from './releases.ts'
 
 /** What a page needs to know of its device. */
 export interface Surroundings {
   /** It is not in the room yet, or its user has signed out. */
   readonly isApart: boolean
+  readonly isAway: boolean
   readonly onConflict: string | undefined
   /** Nothing that it does now can take effect. */
   readonly isCutOff: boolean
@@ -21,7 +23,8 @@ export interface Surroundings {
   readonly isMergingIntoHost: boolean
   /** `open` waits for a token while the host answers, because it may name another user. */
   awaitsToken(page: Page): boolean
-  readonly delay: Delay | undefined
+  readonly delays: ReadonlyMap<Excuse, number>
+  isEndedByLeave(error: unknown): boolean
   onDraft(edit: Edit): void
 }
 
@@ -66,7 +69,7 @@ export class Page {
   get isApart(): boolean {
     // A newcomer commits to its own data until it has found its room.
     const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
-    return this.device.isApart || isLooking
+    return this.device.isApart || this.device.isAway || isLooking
   }
 
   get waiting(): Draft[] {
@@ -137,7 +140,7 @@ export class Page {
         if (!isDraft) this.decide(edit, { type: 'committed', atMs: context.nowMs })
       },
       error => {
-        context.failure('page', `edit ${number}`, edit)(error)
+        if (isDraft || !this.device.isEndedByLeave(error)) context.failure('page', `edit ${number}`, edit)(error)
         edit.outcome = { type: 'unknown', atMs: context.nowMs }
       },
     )
@@ -182,9 +185,10 @@ export class Page {
       atMs: context.nowMs,
       code,
       excuse: this.isOfAnotherUser ? 'copy of the last user' : (this.excuseOfError(code) ?? this.excuseOfLack(shown)),
-      delays: [...this.waits].map(([excuse, untilMs]): Delay => ({ excuse, untilMs })).concat(this.device.delay ?? []),
+      delays: [...this.waits, ...this.device.delays].map(([excuse, untilMs]): Delay => ({ excuse, untilMs })),
       doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
       isMerging: this.db?.cluster.status().merge === 'adding',
+      isAway: this.device.isAway,
     }
   }
 
@@ -199,7 +203,7 @@ export class Page {
     const hasShown = (matches: (screen: Screen) => boolean): boolean =>
       context.history.screens.some(one => one.excuse === undefined && matches(one))
     const isEmptied =
-      context.discarding.has(viewer.device) &&
+      context.history.discarding.has(viewer.device) &&
       !(state.type === 'open' && sharedNotes.every(id => state.view.ids.includes(id)))
     if (isEmptied && !hasShown(one => one.viewer === viewer && typeof one.shown !== 'string')) return 'discarded data'
     const { health, guest } = this.db?.cluster.status() ?? {}
@@ -287,8 +291,6 @@ export class Page {
     this.context.tell(`  edit ${edit.number} is ${outcome.type}${why}`)
   }
 }
-
-const hasNotes = (shown: Screen['shown']): boolean => typeof shown !== 'string' && `${sharedNotes[0]}.amount` in shown
 
 const textOf = (args: unknown): string =>
   JSON.stringify(args, (_, value) => (value instanceof Uint8Array ? value.length : value))

@@ -33,12 +33,17 @@ const kinds = {
   'device-restored': setups,
   'device-copied': ['host', 'cell', 'witness'],
   'import-interrupted': ['alone', 'link', 'witness'],
+  'large-import': ['alone', 'link', 'witness'],
   'full-quota': setups,
   'storage-error': setups,
   'wrong-clock': setups,
   'new-device': shared,
   recover: ['link', 'witness'],
   'new-link': ['link', 'witness'],
+  'move-interrupted': ['link', 'witness'],
+  'move-forced': ['link', 'witness'],
+  'leave-and-share': ['link', 'witness'],
+  'join-interrupted': ['link', 'witness'],
 
   offline: shared,
   'slow-line': shared,
@@ -108,6 +113,7 @@ const traitShares = {
   'a slow login': 0.25,
   operators: 0.3,
   queries: 0.3,
+  'impatient users': 0.5,
 }
 
 export type Trait = keyof typeof traitShares
@@ -150,11 +156,20 @@ const shares = { alone: 2, link: 5, host: 11, cell: 1, witness: 2 }
 /** They happen to every app, and most faults need one of them. */
 const everyday: readonly EventKind[] = ['release', 'offline', 'reload']
 
+/** The devices make lookups during these, so the app of their runs has a counter to look for. */
+export const kindsWithLookups: readonly EventKind[] = [
+  'large-import',
+  'move-interrupted',
+  'move-forced',
+  'leave-and-share',
+  'join-interrupted',
+]
+
 /** Each is drawn from a random stream of its own, and happens once at most. */
-const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells']
+const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells', ...kindsWithLookups]
 
 /** Each is drawn from a random stream of its own. */
-const addedTraits: readonly Trait[] = ['operators', 'queries']
+const addedTraits: readonly Trait[] = ['operators', 'queries', 'impatient users']
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)
@@ -187,6 +202,7 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
     const at = own.below(schedule.length)
     schedule.splice(at, 0, { ...schedule[at]!, kind, seed: own.below(1_000_000) })
   }
+  if (setup === 'witness' && (events?.includes('witness-put-back') ?? true)) addBackupBeforeMove(seed, schedule)
   return { seed, setup, traits: app, guests, changes: random.shuffle([...changes]), schedule }
 }
 
@@ -200,6 +216,15 @@ function addMoves(seed: number, setup: Setup, schedule: LifeEvent[]): void {
     const details = { target: random.below(6), forMs: random.between(100, 8000), seed: random.below(1_000_000) }
     schedule.splice(schedule.indexOf(beside) + 1, 0, { atMs: beside.atMs, kind: 'new-link', ...details })
   }
+}
+
+/** Chance would rarely put a move between the backup of a witness and its restore. */
+function addBackupBeforeMove(seed: number, schedule: LifeEvent[]): void {
+  const random = seededRandom(`backup before a move ${seed}`)
+  const at = schedule.findIndex(({ kind }) => kind === 'move-interrupted' || kind === 'move-forced')
+  if (at < 0 || schedule.some(({ kind }) => kind === 'new-link') || random.chance(0.5)) return
+  const details = { forMs: random.between(100, 8000), seed: random.below(1_000_000) }
+  schedule.splice(at, 0, { ...schedule[at]!, kind: 'witness-put-back', ...details })
 }
 
 const hourMs = 3_600_000

@@ -19,14 +19,18 @@ import { hostEvents } from './events/host.ts'
 import { importEvents } from './events/import.ts'
 import { linkEvents } from './events/link.ts'
 import { mistakeEvents } from './events/mistakes.ts'
+import { moveEvents, tryOldLinks } from './events/moves.ts'
+import { ownRoomEvents } from './events/own-room.ts'
 import { type Events, occupy } from './events/scene.ts'
 import { witnessEvents } from './events/witness.ts'
+import { tryBriefly } from './impatience.ts'
 import { badItem, hasItems } from './items.ts'
 import { callLedger, insistOnCommit } from './ledger.ts'
+import { tickets } from './lookups.ts'
 import { via } from './open.ts'
 import { isSettled, judge } from './oracle/verdict.ts'
 import type { Page } from './page.ts'
-import { deviceNames, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
+import { deviceNames, kindsWithLookups, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { postId } from './post.ts'
 import { checkQueries } from './queries.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
@@ -58,6 +62,8 @@ const events: Required<Events> = {
   ...connectionEvents,
   ...hostEvents,
   ...linkEvents,
+  ...moveEvents,
+  ...ownRoomEvents,
   ...mistakeEvents,
   ...witnessEvents,
 }
@@ -180,6 +186,7 @@ class Life {
       if (hasItems(context.traits) && context.traits.includes('a bad document'))
         await page.db!.collections.items.insert(badItem)
       if (context.traits.includes('operators')) await page.db!.collections.posts.insert({ id: postId })
+      if (schedule.some(({ kind }) => kindsWithLookups.includes(kind))) await page.db!.put(tickets.key, tickets.first)
       await this.settle()
       if (context.hasPeers) context.link = await page.db!.cluster.share({ via, witness: isWitnessed })
       device.place = this.placeOf(name)
@@ -217,7 +224,7 @@ class Life {
         const isGivenUp = ({ state, viewer }: Page) =>
           state.type === 'failed' && context.nowMs - viewer.openedMs > patienceMs
         device.hasConflict ||= device.db?.cluster.status().witness === 'lost'
-        if (device.hasConflict) this.decideConflict(device).catch(context.crash)
+        if (device.hasConflict && !device.awaitsLink) this.decideConflict(device).catch(context.crash)
         else if (device.pages.some(isGivenUp)) await occupy({ context, device }, 'tries again', () => device.kill())
       }
     }
@@ -225,16 +232,11 @@ class Life {
 
   private decideConflict(device: Device): Promise<void> {
     const { context } = this
-    const onConflict = context.plan.seed % 3 === 0 ? 'discard-local' : 'merge'
+    const { onConflict } = context
     return occupy({ context, device }, `will end a conflict with ${onConflict}`, async () => {
       await context.sleep(patienceMs)
-      const { forks } = context
-      if (forks.length === 0) context.crash(`${device.name} reports a conflict, but the room has one history`)
-      // Either side may yield, and both can commit until then.
-      if (this.server === undefined) for (const loss of forks) loss.untilMs = Number.POSITIVE_INFINITY
-      context.notify(device.name)
+      context.decide(device.name)
       device.hasConflict = false
-      if (context.hasPeers && onConflict === 'discard-local') context.discarding.add(device.name)
       if (this.witness !== undefined && device.db !== undefined) return this.witness.endConflict(device, onConflict)
       if (device === this.survivor || (await this.meetsLostVote(device))) return
       device.onConflict = onConflict
@@ -243,6 +245,7 @@ class Life {
       const reloads = context.plan.seed % 2 === 0 && this.survivor === undefined
       if (db === undefined || place.type !== 'link' || reloads) return device.kill()
       if (onConflict === 'merge') context.history.merging.add(device.name)
+      await tryBriefly(context, 'the join', limits => db.cluster.join(place.link, { ...limits, onConflict }))
       await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(error => {
         context.failure('call', 'the join')(error)
         device.kill()
@@ -311,6 +314,7 @@ class Life {
     }
     history.stuck.push(...stuck)
     if (stuck.length === 0) await server?.rehearseRestore()
+    await tryOldLinks(context)
   }
 
   /** A note that a merge lists as invalid counts as refused, and so needs a cause. */

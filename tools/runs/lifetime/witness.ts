@@ -3,6 +3,7 @@ import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import type { WitnessLimits } from '../../../src/witness/server/limits.ts'
 import type { Context } from './context.ts'
 import type { Device } from './device.ts'
+import { tryBriefly } from './impatience.ts'
 import type { Loss } from './oracle/history.ts'
 
 export class Witness {
@@ -11,8 +12,8 @@ export class Witness {
   limits: Partial<WitnessLimits> | undefined
   /** Since then it is certain to be the only voter. Infinite: devices may vote. */
   votesSinceMs = Number.POSITIVE_INFINITY
-  /** The last loss after which a device has recovered. */
-  private recovered: Loss | undefined
+  /** By the link of a room, the last loss after which a device has recovered it. */
+  private readonly recovered = new Map<string, Loss | undefined>()
   private readonly context: Context
   private readonly running = new Set<string>()
   private restarts = Promise.resolve()
@@ -52,17 +53,19 @@ export class Witness {
     // The error of the join names `recover` as the way out.
     const hasNoVoter = ({ witness, health } = db.cluster.status()) => witness === undefined && health === 'no-quorum'
     const loss = context.forks.at(-1)
+    const isRecovered = () => this.recovered.get(place.link) === loss
     // Some users first try to go on from the data of the witness.
-    if (!isLost() || this.recovered === loss || context.plan.seed % 4 === 0) {
+    if (!isLost() || isRecovered() || context.plan.seed % 4 === 0) {
       if (onConflict === 'merge') context.history.merging.add(name)
+      await tryBriefly(context, `the join of ${name}`, limits => db.cluster.join(place.link, { ...limits, onConflict }))
       await attempt('joins', db.cluster.join({ link: place.link, onConflict }))
     }
-    if (!(isLost() || hasNoVoter()) || this.recovered === loss) return
-    this.recovered = loss
+    if (!(isLost() || hasNoVoter()) || isRecovered()) return
+    this.recovered.set(place.link, loss)
     const recovering = db.cluster.recover({ confirmDataLoss: true })
     // A user whose call was refused tries again.
     recovering.catch(() => {
-      this.recovered = undefined
+      this.recovered.delete(place.link)
     })
     await attempt('recovers', recovering)
   }

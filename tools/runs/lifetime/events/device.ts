@@ -157,6 +157,8 @@ export const deviceEvents = {
   recover(scene) {
     const { context, device, devices } = scene
     const { db } = device
+    // During a move, its user knows what the device waits for.
+    if (context.isMoving) return
     if (db?.cluster.status().health !== 'no-quorum' || devices.length > 2 || !mayLoseStore(scene)) return
     return occupy(scene, 'gives up waiting, and recovers', async () => {
       lose(scene, 0)

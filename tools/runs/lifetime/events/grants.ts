@@ -31,9 +31,9 @@ export function lose(scene: Scene, fromMs: number, device?: string): Loss {
 /** During the work, the pages of the device need not keep up. */
 export async function disturb(scene: Scene, excuse: Excuse, work: () => Promise<void>): Promise<void> {
   check(scene, excuse)
-  scene.device.delay = { excuse, untilMs: Number.POSITIVE_INFINITY }
+  scene.device.delays.set(excuse, Number.POSITIVE_INFINITY)
   await work()
-  scene.device.delay = { excuse, untilMs: scene.context.nowMs }
+  scene.device.delays.set(excuse, scene.context.nowMs)
 }
 
 export function expectFence(scene: Scene): void {

@@ -32,19 +32,20 @@ export const planHas = ({ context }: Scene, kinds: readonly EventKind[]): boolea
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
 /** Waits until no other event has the device. Afterwards the device has a page again. */
-export async function occupy(
+export async function occupy<T>(
   { context, device }: Pick<Scene, 'context' | 'device'>,
   text: string,
-  work: () => unknown,
-): Promise<void> {
+  work: () => T,
+): Promise<Awaited<T>> {
   while (device.state !== 'free') await context.sleep(200)
   device.state = 'busy'
   context.tell(`${device.name} ${text}`)
-  await work()
+  const result = await work()
   if (device.pages.length === 0) device.open()
   device.state = 'free'
+  return result
 }
 
 /** As `occupy`, but the event does not happen to a device that another one has. */
-export const ifFree = (scene: Scene, text: string, work: () => unknown): Promise<void> | undefined =>
+export const ifFree = (scene: Scene, text: string, work: () => unknown): Promise<unknown> | undefined =>
   scene.device.state === 'free' ? occupy(scene, text, work) : undefined

@@ -49,9 +49,11 @@ export const excuses = {
       'room-replaced',
       'room-imported',
       'import-interrupted',
+      'large-import',
+      'move-forced',
     ],
     sentence:
-      'A restore, a replacing import, `recover` or a lost witness can undo the commits that the remaining copy lacks.',
+      'A restore, a replacing import, `recover`, a move with `force` or a lost witness can undo the commits that the remaining copy lacks.',
   },
   'lost drafts': {
     codes: [],
@@ -60,7 +62,15 @@ export const excuses = {
   },
   fork: {
     codes: ['ROOM_CONFLICT'],
-    events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped', 'directory-put-back', 'room-replaced'],
+    events: [
+      'device-restored',
+      'recover',
+      'witness-put-back',
+      'witness-wiped',
+      'directory-put-back',
+      'room-replaced',
+      'move-forced',
+    ],
     sentence: 'A device notices on connecting that an old copy was put back, and keeps its data until the app decides.',
   },
   'restored draft': {
@@ -105,12 +115,24 @@ export const excuses = {
       'new-device',
       'sign-out',
       'new-link',
+      'move-interrupted',
+      'move-forced',
+      'leave-and-share',
+      'join-interrupted',
     ],
     sentence: 'A merge adds documents one by one, and reports the documents and timers that it cannot add.',
   },
   'edit beats deletion': {
     codes: [],
-    events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped', 'directory-put-back', 'room-replaced'],
+    events: [
+      'device-restored',
+      'recover',
+      'witness-put-back',
+      'witness-wiped',
+      'directory-put-back',
+      'room-replaced',
+      'move-forced',
+    ],
     sentence: 'In a merge after a fork, an edit on one side beats a deletion on the other.',
   },
   'wait for a merge': {
@@ -120,7 +142,7 @@ export const excuses = {
   },
   'discarded data': {
     codes: [],
-    events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped'],
+    events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped', 'move-forced'],
     sentence: "`onConflict: 'discard-local'` deletes data, because the app has asked for that.",
   },
   'outdated page': {
@@ -207,7 +229,7 @@ export const excuses = {
   },
   'import without quorum': {
     codes: [],
-    events: ['import-interrupted'],
+    events: ['import-interrupted', 'large-import'],
     sentence:
       'While a large import exchanges the rows, calls wait, and may fail with `TIMEOUT`. A peer that goes offline just then can read nothing until it is back.',
   },

@@ -115,6 +115,17 @@ export interface Screen {
   /** Numbers of the drafts that are listed with `wouldBeRefused`. */
   readonly doubted: readonly number[]
   readonly isMerging: boolean
+  /** Its device has left the room, and may still show what it has written elsewhere. */
+  readonly isAway: boolean
+}
+
+/** The answer to a read or a transaction that has looked for data which no user deletes. */
+export interface Lookup {
+  readonly viewer: Viewer
+  readonly call: string
+  readonly madeMs: number
+  readonly atMs: number
+  readonly isFound: boolean
 }
 
 /** Storage was wiped or put back, so what happened in this time may be gone. */
@@ -163,7 +174,14 @@ export class History {
   readonly ledger: LedgerCall[] = []
   readonly edits: Edit[] = []
   readonly screens: Screen[] = []
+  readonly lookups: Lookup[] = []
   readonly losses: Loss[] = []
+  /** The ids of the notes that a user has deleted in a room of their own. */
+  readonly deletedElsewhere = new Set<string>()
+  /** Made after a move, and committed before their device had the new link. */
+  readonly inOldRoom = new Set<Edit>()
+  /** The peers whose app has chosen `discard-local`. */
+  readonly discarding = new Set<string>()
   /** A device has heard that its history was replaced, or its app has asked for that. */
   readonly notices: { readonly device: string; readonly atMs: number }[] = []
   /**

@@ -22,6 +22,7 @@ import {
 } from './history.ts'
 import { ItemJudge, type Standing } from './items.ts'
 import { faultOfLedger, syncMs } from './ledger.ts'
+import { faultsOfAnswers, faultsOfMerges } from './presence.ts'
 
 /** The time that a page may take to open, to show a draft, or to report what it shows. */
 const patienceMs = 4000
@@ -80,6 +81,8 @@ export class Judge implements Standing {
       broken.add(store)
       yield `${this.promiseOf(screen)}: at ${(screen.atMs / 1000).toFixed(3)} s, ${name} ${fault}`
     }
+    for (const fault of faultsOfAnswers(this.history, this.allowance)) yield `No deletion on doubt: ${fault}`
+    if (end !== undefined) for (const fault of faultsOfMerges(this.history, this, end)) yield `Intent: ${fault}`
     const disorder = faultOfLedger(this.history, this.allowance)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const what of stuck) yield `Progress: ${what}`
@@ -121,6 +124,7 @@ export class Judge implements Standing {
     )
     if (typeof shown === 'string')
       return earlier.length > 0 && atMs - undisturbedMs > patienceMs ? `has data, but ${shown}` : undefined
+    if (screen.isAway) return undefined
     const own = this.seen.get(viewer) ?? { firstMs: atMs, edits: new Map<Edit, number>() }
     this.seen.set(viewer, own)
     const foreign: Edit[] = []
