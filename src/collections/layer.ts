@@ -63,8 +63,8 @@ export function layerOf<C extends CollectionDefinitions>(
     fields: () => (fields ??= encodeFields(declared)),
     authorCheck: ofAuthor => new AuthorFields(declared, ofAuthor),
     draftDocuments: draftDocuments(recent),
-    draftTargets(mayBeDrafted) {
-      recent.start(mayBeDrafted)
+    draftTargets(previews) {
+      recent.start(previews)
       return (collection, ...draft) => {
         const definition = declared.find(({ name }) => name === collection)
         return definition && targetOf(definition, recent, ...draft)

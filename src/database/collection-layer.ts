@@ -72,6 +72,13 @@ export interface DocumentRef {
 /** What a decided draft has done to a document. */
 export type DocumentOutcome = 'written' | 'deleted' | 'not created'
 
+/** What drafts may have done to a document that the page reads now. */
+export interface Previews {
+  mayWrite(): boolean
+  /** Whether it may exist only in a preview. */
+  mayCreate(name: string): boolean
+}
+
 export interface DraftDocuments {
   /** Another text for each document. */
   nameOf(document: DocumentRef): string
@@ -129,11 +136,8 @@ export interface CollectionLayer<C> {
   readonly fields: () => Uint8Array
   /** @param ofAuthor Its `fields`. */
   authorCheck(ofAuthor: Uint8Array): AuthorCheck
-  /**
-   * From this call on, the layer remembers the documents that the page has seen last.
-   * @param mayBeDrafted Whether a document that is read now may exist only in a preview.
-   */
-  draftTargets(mayBeDrafted: (name: string) => boolean): DraftTargets
+  /** From this call on, the layer remembers the documents that the page has seen last. */
+  draftTargets(previews: Previews): DraftTargets
   /** Loads what indexes and drafts need. Live queries cannot wait, and a page may go offline. */
   load?(hasDrafts?: boolean): Promise<void>
   readonly draftDocuments: DraftDocuments

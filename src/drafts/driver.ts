@@ -106,7 +106,10 @@ export class DraftDriver implements SentDrafts {
     const names = collections?.declared.map(({ name }) => name) ?? []
     const mutators = new Map<string, AnyMutator>([...builtInMutators(names), ...Object.entries(options.mutators)])
     const documents = new DeviceDocuments(core, collections)
-    const editOf = collections?.draftTargets(name => this.screen?.mayBeDrafted(name) === true)
+    const editOf = collections?.draftTargets({
+      mayWrite: () => this.screen?.mayShowDrafts === true,
+      mayCreate: name => this.screen?.mayBeDrafted(name) === true,
+    })
     const lastFound = stored.reduce((last, { serial }) => Math.max(last, serial), 0)
     const [newSerials, holdups] = [new NewSerials(outbox, lastFound), new Holdups(options, this.state)]
     const saveDefaults = (call: Call) => this.saveDefaults(call)

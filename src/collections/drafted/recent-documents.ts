@@ -7,7 +7,7 @@
  */
 import { keyText } from '../../base/key-map.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
-import type { DocumentOutcome } from '../../database/collection-layer.ts'
+import type { DocumentOutcome, Previews } from '../../database/collection-layer.ts'
 
 const bytesMax = 4 * 1024 * 1024
 /** What the smallest document costs in memory. */
@@ -17,7 +17,7 @@ interface Entry {
   readonly bytes: number
   /** It stays even if it is no base, because it completes a change for the schema. */
   readonly last: Uint8Array
-  /** The last one that was read with a version, and the last one without since then. */
+  /** The last committed one, and the last one since then that a preview may have written. */
   readonly commit: Uint8Array | undefined
   readonly screen: Uint8Array | undefined
   base: Uint8Array | undefined
@@ -30,26 +30,28 @@ export class RecentDocuments {
   private newer = new Map<string, Entry>()
   private older: Map<string, Entry> | undefined
   private bytes = 0
-  private mayBeDrafted: ((name: string) => boolean) | undefined
+  private previews: Previews | undefined
 
   /** Until then nothing is kept, so that a database without drafts pays nothing. */
-  start(mayBeDrafted: (name: string) => boolean): void {
-    this.mayBeDrafted = mayBeDrafted
+  start(previews: Previews): void {
+    this.previews = previews
   }
 
   get isStarted(): boolean {
-    return this.mayBeDrafted !== undefined
+    return this.previews !== undefined
   }
 
   /**
    * @param encode Returns bytes that nothing changes later.
-   * @param source `screen`: it has no version, so a preview may have written it. `draft`: it was
-   *   not read, but computed from a draft.
+   * @param from `screen`: it has no version, so a preview may have written it. `draft`: it was not
+   *   read, but computed from a draft.
    */
-  remember(collection: string, id: unknown, encode: () => Uint8Array, source: 'commit' | 'screen' | 'draft'): void {
-    if (this.mayBeDrafted === undefined) return
+  remember(collection: string, id: unknown, encode: () => Uint8Array, from: 'commit' | 'screen' | 'draft'): void {
+    if (this.previews === undefined) return
+    // Writes and live changes read committed documents without their version, too.
+    const source = from === 'screen' && !this.previews.mayWrite() ? 'commit' : from
     const [name, last] = [documentName(collection, id), encode()]
-    const isDrafted = source === 'draft' || (source === 'screen' && this.mayBeDrafted(name))
+    const isDrafted = source === 'draft' || (source === 'screen' && this.previews.mayCreate(name))
     const former = source === 'commit' ? undefined : this.entryOf(name)
     const [commit, screen] = [source === 'commit' ? last : former?.commit, source === 'screen' ? last : former?.screen]
     // A user who sees the created document no longer means an earlier one.

@@ -8,9 +8,19 @@
 import { isArray } from '../../core-ports/options.ts'
 import type { DraftWrite, DrawnId, TransactionDefaults, Write } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
-import { copyOf, fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
+import {
+  areTimesInOrder,
+  copyOf,
+  fieldOf,
+  isRecord,
+  isSame,
+  type Path,
+  valueAt,
+  withValueAt,
+} from '../format/values.ts'
 import type { Definition } from './definitions.ts'
-import { digestOf, digestsOf, drawnIds, elementsOf, type Filled, movesOf, pathText } from './drawn-ids.ts'
+import { digestOf, digestsOf, drawnIds, elementsOf, type Filled, leavesOf, movesOf, pathText } from './drawn-ids.ts'
+import { fieldsOf } from './field-tree.ts'
 import { probed, type Steps, validated } from './validation.ts'
 
 /** The defaults of one run, for the writes to one space. */
@@ -147,9 +157,15 @@ function* stillValid(definition: Definition, given: unknown, fields: Filled): St
 function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Steps<Fields> {
   if (fields.length === 0) return made
   const other = (yield* probed(definition, given)).made
-  const random = fields.filter(
-    ([path]) => valueAt(given, path) === undefined && !isSame(valueAt(made, path), valueAt(other, path)),
-  )
+  // Both runs may fall into one tick of the clock.
+  const isEarlierTime = ({ path, value }: DrawnId): boolean => {
+    const now = valueAt(made, path)
+    return typeof value === typeof now && !isSame(value, now) && areTimesInOrder(value, now)
+  }
+  const isDrawn = ([path, value]: Filled[0]): boolean =>
+    !isSame(valueAt(made, path), valueAt(other, path)) ||
+    (leavesOf([path, value]).some(isEarlierTime) && !fieldsOf(definition).mayBeDerived(path))
+  const random = fields.filter(one => valueAt(given, one[0]) === undefined && isDrawn(one))
   if (random.length === 0) return made
   const fed = (yield* probed(definition, withAll(given, random))).made
   // A default that is also transformed must not go through the schema again.

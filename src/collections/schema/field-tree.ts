@@ -160,6 +160,12 @@ class FieldTree {
     return shapes.length > 0 && shapes.every(({ type }) => type === 'transform')
   }
 
+  /** Whether a function of the app may compute this field from others. */
+  mayBeDerived(path: Path): boolean {
+    const outer = placeOf(path).slice(0, -1)
+    return [...this.along('input', outer), ...this.along('output', outer)].flat().some(isUnknown)
+  }
+
   /** What a field or dotted path can be in the output. Empty if that is not known. */
   typesOf(field: string): readonly ValueType[] {
     return this.described(field).filter(type => type !== 'list') as ValueType[]

@@ -110,6 +110,10 @@ export class Screen implements Data, Frames, PageSide {
     return this.displayed?.creators.get(document)
   }
 
+  get mayShowDrafts(): boolean {
+    return [this.shown, this.driver.state.frame?.value.preview].some(one => (one?.state.writes.size ?? 0) > 0)
+  }
+
   /** Whether the page, if it reads this document now, may get one that a preview has created. */
   mayBeDrafted(document: string): boolean {
     const newest = this.driver.state.frame?.value.preview

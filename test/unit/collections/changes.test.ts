@@ -312,6 +312,34 @@ it('a draft removes what another user has added and removed, and a drafted text 
   await expect(Promise.all(drafts.map(({ committed }) => committed))).resolves.toHaveLength(4)
 })
 
+it('a draft removes again what a committed draft has removed', async () => {
+  const { db, connect } = await (await offlineDevice(rowsWith(z.looseObject({ id: z.string() })), {}))()
+  await db.collections.rows.put({ id: 'a', list: [] })
+  connect()
+  for (const list of [[{ at: 1 }, { at: 2 }], arrayRemove({ at: 1 })])
+    await db.draft.rows.update('a', { list }).committed
+  const drafts = [{ n: 1 }, { list: arrayRemove({ at: 1 }) }].map(change => db.draft.rows.update('a', change))
+  await expect(Promise.all(drafts.map(({ committed }) => committed))).resolves.toHaveLength(2)
+})
+
+it('a run with another input keeps a time from the clock, and computes a derived one anew', async () => {
+  let now = new Date('2030-01-01')
+  const schema = z.object({
+    id: z.string(),
+    at: z.date().default(() => now),
+    trip: z
+      .object({ start: z.date(), end: z.date().optional() })
+      .transform(({ start, end = start }) => ({ start, end })),
+  })
+  const insert = async (defaults: TransactionDefaults) =>
+    (await insertOf(definitionOf(schema), { id: 'a', trip: { start: now } }, { defaults, space: '' })).likely!
+  const [first, second] = [new TransactionDefaults(), new TransactionDefaults()]
+  const { at } = await insert(first)
+  second.earlier = first.made()
+  now = new Date('2030-01-02')
+  expect(await insert(second)).toEqual({ id: 'a', at, trip: { start: now, end: now } })
+})
+
 it('the declared fields of a loose object can be its key and columns', async () => {
   const schema = z.looseObject({ id: z.string(), n: z.number(), text: z.string() })
   const rows = collection({

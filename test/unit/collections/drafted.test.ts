@@ -79,7 +79,7 @@ it('an update on which the schema throws is not shown, and is refused when it ru
 })
 
 it('a result that is too large to be stored does not become the base of later drafts', async () => {
-  const targetOf = collectionLayer(release(row.loose())).draftTargets(() => true)
+  const targetOf = collectionLayer(release(row.loose())).draftTargets({ mayWrite: () => true, mayCreate: () => true })
   const target = () => targetOf('rows', 'update', { version: 1, id: 'a', change: {} })!
   target().remember({ id: 'a', n: 1 })
   target().remember({ id: 'a', file: new Uint8Array(valueBytesMax) })
@@ -122,7 +122,7 @@ it('D11 an update is migrated although the migration fails on each other value o
 
 it('a page evicts the oldest bases of drafts, and does not take those documents for unseen', () => {
   const recent = new RecentDocuments()
-  recent.start(() => false)
+  recent.start({ mayWrite: () => true, mayCreate: () => false })
   expect(recent.isUnseen('rows', 0)).toBe(true)
   const megabyte = new Uint8Array(1024 * 1024)
   const ids = [0, 1, 2, 3, 4, 5, 6, 7, 8]
