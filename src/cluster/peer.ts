@@ -467,6 +467,8 @@ export class Peer {
     const { group, store, platform } = this
     const cluster = into ?? clusterId(randomId(platform.random))
     const birth = into === undefined ? sole(this.id) : noMembers
+    // They would run on the empty store, before the peer has its data back.
+    if (into === undefined && (this.host.hasStagedData() || this.host.awaitsRoom())) this.failRequests()
     this.lastStatus = initialStatus(this.id)
     this.cluster = cluster
     this.dissolvedInto = undefined

@@ -5,6 +5,7 @@
  * such a row, under the digest of its key.
  */
 
+import { isInRange } from '../base/bytes.ts'
 import { hexDecode } from '../base/hex.ts'
 import { systemRows } from '../raft-group/system-rows.ts'
 import { encodeValue } from './encoding/value-encode.ts'
@@ -22,6 +23,8 @@ export interface Watermark {
 
 export const watermarkRow = (id: string): Uint8Array =>
   Uint8Array.of(...systemRows.mergeWatermarks.from, ...hexDecode(id)!)
+
+export const isWatermarkRow = (key: Uint8Array): boolean => isInRange(key, systemRows.mergeWatermarks)
 
 export const encodeWatermark = ({ next, addedAt, sweptFor }: Watermark): Uint8Array =>
   encodeValue([next, addedAt, sweptFor])

@@ -217,7 +217,10 @@ export class LocalCore extends LocalSpace implements Core {
       onChange: () => this.peer.changed(),
     })
     this.compress = new CompressOption(this.life, this.room.file, report)
-    const onChange = (): void => this.statusFeed.onChange()
+    const onChange = (): void => {
+      this.showState()
+      this.statusFeed.onChange()
+    }
     this.staging = new Staging({
       ...host,
       room: this.room,
@@ -660,7 +663,8 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   private showState(): void {
-    this.store.engine.show(this.clients.localReady && !this.clients.undecided.isBehind)
+    const { localReady, undecided } = this.clients
+    this.store.engine.show(localReady && !undecided.isBehind && !this.staging.isRestoring)
   }
 
   private onChange(): void {

@@ -91,6 +91,7 @@ export abstract class LocalSpace implements SpaceCore {
     clients: () => this.clients,
     clock: () => this.clock,
     timeline: () => this.timeline(),
+    isRestoring: () => this.staging.isRestoring,
     home: () => (this.spaceName === undefined ? undefined : this.spaceOf(undefined).readable),
   })
   protected readThreads: ReadThreads | undefined
@@ -207,7 +208,7 @@ export abstract class LocalSpace implements SpaceCore {
     if (calm !== undefined) this.threadsUse.record(entries !== undefined)
     // A transaction across spaces may have taken effect before it did so in the state that was
     // read.
-    const isCurrent = entries !== undefined && calm === this.clients.calm
+    const isCurrent = entries !== undefined && calm === this.clients.calm && !this.readable.isDatabaseIncomplete
     return (
       (isCurrent ? afterAbsent(entries) : undefined) ?? this.read(options, this.ifWhole(entriesOf(this.packer, keys)))
     )
@@ -256,9 +257,9 @@ export abstract class LocalSpace implements SpaceCore {
   /** Releases a snapshot that does not have whole data. */
   private keptIfWhole(taken: HeldState | Promise<HeldState>, by: 'scans' | 'users'): IfWhole<HeldState> {
     if (taken instanceof Promise) return taken.then(state => this.keptIfWhole(state, by))
-    if (taken.isChecked && !this.readable.isHomeMarked) return taken
+    if (taken.isChecked && !this.readable.isDatabaseIncomplete) return taken
     const end = (isWhole: boolean): HeldState | undefined => {
-      taken.isChecked = isWhole && (taken.isDetached || !this.readable.isHomeMarked)
+      taken.isChecked = isWhole && (taken.isDetached || !this.readable.isDatabaseIncomplete)
       return taken.isChecked ? taken : void this.snapshots.release(taken, by)
     }
     const failed = (error: unknown): undefined => {
@@ -392,7 +393,7 @@ export abstract class LocalSpace implements SpaceCore {
     call: (parts: readonly P[]) => Promise<T>,
     again: (timeoutMs: number) => Promise<T>,
   ): Promise<T> {
-    if (parts.some(isStepOfImport)) return call(parts)
+    if (parts.some(part => isStepOfImport(part) || this.readable.isRestoringWith(part))) return call(parts)
     const stateOf = ({ space }: P): ReadableState => this.spaceOf(space).readable
     const held = parts.find(part => stateOf(part).holdsBack(part))
     if (held !== undefined) return stateOf(held).writeLater(timeoutMs, again)

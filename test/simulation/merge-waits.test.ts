@@ -87,6 +87,30 @@ test.each(interruptions)('ROOM14 a device that %s, loses the room and %s gets it
   expect([await notesOf(laptop), await notesOf(tablet)]).toEqual(['draft,laptop,edited', 'draft,laptop,edited'])
 })
 
+test('STAGE6 no call answers from the empty store while a cancelled merge gets its data back', async () => {
+  const { cluster, tablet, link } = await household('cancelled')
+  const { db } = tablet
+  await cluster.run(Promise.all([db.put('tickets', 500), db.space('hall').put('tickets', 500)]))
+  const { clusterId } = db.cluster.status()
+  const cancel = new AbortController()
+  db.cluster.join(link, { ...merging, signal: cancel.signal }).catch(ignore)
+  await until(cluster, () => db.cluster.status().clusterId !== clusterId)
+  cluster.isolate('tablet')
+  cancel.abort()
+  const calls: Promise<unknown>[] = []
+  for (; calls.length === 0 || db.cluster.status().merge !== undefined; await cluster.advance(2))
+    for (const part of [db, db.space('hall')])
+      calls.push(
+        part.get('tickets'),
+        part.get('tickets', { consistency: 'local' }),
+        part.transaction(tx => tx.get('tickets')),
+        part.add('tickets', 1).then(({ value }) => value),
+      )
+  const answers = (await cluster.run(Promise.allSettled(calls))).flatMap(one => ('value' in one ? [one.value] : []))
+  expect(answers.length).toBeGreaterThan(8)
+  expect(answers.filter(count => !(Number(count) >= 500))).toEqual([])
+})
+
 test('discard-local also discards what an interrupted merge has put aside', async () => {
   const { cluster, laptop, tablet, link, notesOf } = await household('second thought')
   tablet.db.cluster.join(link, merging).catch(ignore)

@@ -6,8 +6,8 @@ import { coreOf } from '../../platform/simulation/cluster.ts'
 import { type SimulatedCluster, simulate } from '../../platform/simulation/entry.ts'
 import type { Life } from '../../src/cluster/life/driver.ts'
 import { encodeKey } from '../../src/core-ports/encoding/key.ts'
-import { readDefaults } from '../../src/core-ports/options.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../src/index.ts'
+import { settled } from '../../src/peer-core/writes.ts'
 import { isDeep, seedsOf } from '../support/seeds.ts'
 
 const via = 'wss://app.example/signal'
@@ -205,10 +205,13 @@ test('STAGE5 STAGE6 a join that ends after the data were dropped brings them bac
   await until(cluster, () => coreOf(phone).timeline() !== clusterId)
   cluster.isolate('phone')
   await cluster.run(db.cluster.leave())
+  // The calls of the app wait until the merge ends or stalls, so these go to the peer itself.
+  const { clients } = coreOf(phone).peer
   const stored = (n: number) =>
-    coreOf(phone).find(encodeKey(['k', n]), { ...readDefaults, consistency: 'local', isOfStore: true })
+    clients.peek({ consistency: 'local' }, view => view.find(encodeKey(['k', n])) ?? null)?.value
   await until(cluster, () => Boolean(stored(0)))
-  await cluster.run(db.delete(['k', 0]))
+  const ops = [{ type: 'delete', key: encodeKey(['k', 0]) } as const]
+  await cluster.run(settled(clients, { ops, checks: [], ranges: [], idempotencyKey: undefined }, 1000))
   expect(db.cluster.status()).toMatchObject({ health: 'solo', merge: 'adding' })
   cluster.heal()
   phone.slowSyncMs = 1000

@@ -14,7 +14,7 @@ import { rawRows } from '../../core-ports/own-row.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import type { DeclaredCollection } from '../../database/collection-layer.ts'
-import { type Part, timeoutMs } from './items.ts'
+import { type Part, takeState, timeoutMs } from './items.ts'
 
 const attemptsMax = 50
 const retryMs = 100
@@ -46,7 +46,9 @@ export async function inRoom<T>(merge: ForkedMerge, work: (part: Part) => Promis
     const space = fork.space.length === 0 ? db : db.space(partsOf(fork.space))
     const tx = await outsideScope(() => space.begin({ timeoutMs }))
     try {
-      const result = await work(tx as unknown as Part)
+      const part = tx as unknown as Part
+      await takeState(part)
+      const result = await work(part)
       assertSameRoom(merge)
       await tx.commit()
       merge.onProgress?.()

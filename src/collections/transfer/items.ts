@@ -16,7 +16,7 @@ import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import type { MergeBatch } from '../../core-ports/merge-batch.ts'
 import type { Divergence } from '../../core-ports/merge-branch.ts'
-import { readDefaults, shown, shownKey } from '../../core-ports/options.ts'
+import { readDefaults, shown, shownKey, storeReads } from '../../core-ports/options.ts'
 import { collectionName } from '../../core-ports/own-batches.ts'
 import { commonGaps, isGapsRow } from '../../core-ports/serial-gaps.ts'
 import { timerRows } from '../../core-ports/timer-rows.ts'
@@ -56,6 +56,9 @@ export const timeoutMs = 120_000
 
 /** Transactions of the database are of this class. */
 export type Part = Transaction & TransactionPart
+
+/** The state that a merge completes is not whole, so the first read of an app would wait. */
+export const takeState = (part: Part) => part.reads.unrecorded([], storeReads)
 
 export interface Outcome {
   readonly index: number

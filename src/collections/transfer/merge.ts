@@ -15,7 +15,7 @@ import {
   type RejectedItem,
 } from '../../core-ports/merge-batch.ts'
 import { encodeWatermark, type Watermark, watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
-import { readDefaults } from '../../core-ports/options.ts'
+import { storeReads } from '../../core-ports/options.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
 import type { MergeConflicts } from '../../core-ports/ports.ts'
 import { type TimerRow, timerIdOf } from '../../core-ports/timer-rows.ts'
@@ -25,7 +25,7 @@ import type { StoredCollection } from '../format/catalog.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { finishBranch, repeatDeletions, withSpace } from './deletions.ts'
 import { assertSameRoom, type ForkedMerge, noteRefusals } from './forked-merge.ts'
-import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, timeoutMs } from './items.ts'
+import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, takeState, timeoutMs } from './items.ts'
 
 /**
  * Adds the next batch, or ends the merge.
@@ -37,7 +37,7 @@ export async function addBatch(adding: Adding): Promise<void> {
   const tx = await outsideScope(() => db.begin({ timeoutMs }))
   try {
     const home = tx as unknown as Part & CoreTransaction
-    const stored = await home.entriesOf([watermarkRow(id)], readDefaults, undefined)
+    const stored = await home.entriesOf([watermarkRow(id)], storeReads, undefined)
     const watermark = watermarkIn(stored)
     const batch = await core.mergePiece(id, watermark.next)
     if (batch === undefined) return
@@ -80,6 +80,7 @@ async function addIn(
 ): Promise<void> {
   const { db, core, id, declared } = adding
   const part = batch.space.length === 0 ? home : (home.in(db.space(partsOf(batch.space))) as Part)
+  await takeState(part)
   const outcomes = await addItems(part, batch, declared, merge?.fork)
   const addedAt = outcomes.some(({ isAdded }) => isAdded) ? batch.at : watermark.addedAt
   const rejectedItems = outcomes.flatMap(({ index, error }): RejectedItem | [] => {

@@ -12,6 +12,7 @@
  *       behind the watermark, and conflicts.
  * STAGE6  The file is added to the cluster that the peer ends up in. If its join fails or stalls
  *       after the data were dropped, that is a new one of its own, and the peer has its data again.
+ *       The app's calls wait for them (WHOLE1).
  * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
  *       reads while no batch can be added. That ends early if the merge stalls despite a quorum.
  * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
@@ -133,6 +134,13 @@ export class Staging {
     return file?.isSealed && !file.isExpired && file.pages.size > 0 ? file : undefined
   }
 
+  /** STAGE6. The store is the peer's own, and lacks a part of the state that it shows. */
+  get isRestoring(): boolean {
+    if (this.fileToShow === undefined || this.isDiscarding) return false
+    const { phase } = this.host.life.current
+    return phase.type === 'replacing' ? phase.into === undefined : this.isAlone
+  }
+
   private get canAdd(): boolean {
     return this.state === 'adding' && ['ok', 'solo'].includes(this.host.life.peer.summary().health)
   }
@@ -140,7 +148,7 @@ export class Staging {
   /** STAGE7. Undefined: the store answers. */
   former(space: Uint8Array | undefined, by: 'snapshot' | 'read'): FormerState | undefined {
     const file = this.fileToShow
-    if (file === undefined || (by === 'read' && this.canAdd)) return undefined
+    if (file === undefined || (by === 'read' && this.canAdd && !this.isRestoring)) return undefined
     const name = keyText(space ?? new Uint8Array())
     const pages = file.pages.get(name)
     if (pages === undefined) return undefined

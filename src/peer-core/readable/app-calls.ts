@@ -1,9 +1,10 @@
 /**
  * Tells the calls of an app from internal work (WHOLE3). That work touches no row which an import
- * replaces, or is a step of an import, or reads with `isOfStore`.
+ * replaces, or is a step of an import or a merge, or reads with `isOfStore`.
  */
 import { compareBytes, equalBytes } from '../../base/bytes.ts'
 import { importRow, isCatalog, isReplaced, replacedRanges } from '../../core-ports/backup-rows.ts'
+import { isWatermarkRow } from '../../core-ports/merge-watermark.ts'
 import type { CoreOp, CoreWrite, PeekedRange } from '../../core-ports/ports.ts'
 import { isHead } from '../../core-ports/replacement/rows.ts'
 
@@ -21,6 +22,8 @@ const isProgress = (op: CoreOp): boolean => op.key[0] === importRow[0] && (isHea
 const isOfData = ({ key }: CoreOp): boolean => isReplaced(key)
 
 export const isStepOfImport = ({ ops }: Changes): boolean => ops.some(isProgress)
+
+export const isStepOfMerge = ({ ops }: Changes): boolean => ops.some(({ key }) => isWatermarkRow(key))
 
 export const changesData = (write: Changes): boolean =>
   (write.additions !== undefined || write.ops.some(isOfData)) && !isStepOfImport(write)

@@ -1,6 +1,7 @@
 /**
  * Whether the state of one space is whole, and the calls that wait until it is. It is not while an
- * import has replaced only a part of its data (IMPORT3).
+ * import has replaced only a part of its data (IMPORT3), or while a peer gets its own data back
+ * from the staged copy (STAGE6).
  *
  * WHOLE1  No read of an app answers from such a state, and no snapshot of an app shows it. The call
  *         waits, and fails with TIMEOUT. Earlier snapshots and past versions stay readable.
@@ -18,7 +19,7 @@ import type { Clock } from '../../platform.ts'
 import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { timestampOf } from '../../raft-group/versioned.ts'
 import type { View } from '../../storage/engine.ts'
-import { type Changes, changesData, checksCatalog, isSingleBlindChange } from './app-calls.ts'
+import { type Changes, changesData, checksCatalog, isSingleBlindChange, isStepOfMerge } from './app-calls.ts'
 import { isMark } from './whole-view.ts'
 
 export interface ReadableHost {
@@ -26,6 +27,8 @@ export interface ReadableHost {
   clients(): DataClients
   clock(): Pick<Clock, 'now' | 'after'>
   timeline(): string
+  /** STAGE6. No other peer writes then, so this one decides alone. */
+  isRestoring(): boolean
   /** Of the database itself, for a named space. An import marks the spaces one after the other. */
   home(): ReadableState | undefined
 }
@@ -34,6 +37,8 @@ export interface ReadableHost {
 const lookEveryMs = 50
 /** A plain import changes the row with each batch. It counts as running for this long after one. */
 const runningMs = 1000
+/** A new store has not had the row this early. */
+const neverHolds: WriteCheck = { key: importRow, at: timestamp(1) }
 const local = { consistency: 'local' } as const
 
 export class ReadableState {
@@ -54,11 +59,11 @@ export class ReadableState {
 
   /** @param view The newest state of the store. */
   isWhole(view: View): boolean {
-    return this.isUnmarked(view) && !this.isHomeMarked
+    return this.isUnmarked(view) && !this.isDatabaseIncomplete
   }
 
-  get isHomeMarked(): boolean {
-    return this.host.home()?.peek() === false
+  get isDatabaseIncomplete(): boolean {
+    return this.host.isRestoring() || this.host.home()?.peek() === false
   }
 
   private get isKnownWhole(): boolean {
@@ -97,17 +102,23 @@ export class ReadableState {
 
   /** WHOLE2. A write also waits behind those that already do. */
   holdsBack(write: Changes): boolean {
-    return this.holdsBackData && changesData(write)
+    return this.holdsBackData && changesData(write) && !this.isRestoringWith(write)
+  }
+
+  isRestoringWith(write: Changes): boolean {
+    return this.host.isRestoring() && isStepOfMerge(write)
   }
 
   get holdsBackData(): boolean {
-    return this.waiting.writes.size > 0 || this.peek() === false || this.isHomeMarked
+    return this.waiting.writes.size > 0 || this.peek() === false || this.isDatabaseIncomplete
   }
 
   /** WHOLE2. Returns the write's own conditions, or a new list that begins with that of the row. */
   checksOf(write: Changes): readonly WriteCheck[] {
     const { checks } = write
-    if (!changesData(write) || checksCatalog(write)) return checks
+    if (!changesData(write) || this.isRestoringWith(write)) return checks
+    if (this.host.isRestoring()) return [neverHolds, ...checks]
+    if (checksCatalog(write)) return checks
     if (this.peek() === true && (isSingleBlindChange(write) || this.isImportRunning)) return checks
     return [{ key: importRow, at: this.rowAt }, ...checks]
   }
@@ -157,7 +168,7 @@ export class ReadableState {
     this.host.clock().after(lookEveryMs, () =>
       this.host.clients().read(local, timeoutMsDefault, this.isUnmarked, found => {
         this.isLooking = false
-        if (found === false || (found === true && this.isHomeMarked)) return this.lookSoon()
+        if (found === false || (found === true && this.isDatabaseIncomplete)) return this.lookSoon()
         // Also after an error, which each call then meets itself.
         const due = [...writes, ...reads]
         writes.clear()

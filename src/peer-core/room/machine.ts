@@ -141,7 +141,7 @@ export interface View {
 
 // Events and effects
 
-interface JoinCall {
+export interface JoinCall {
   readonly type: 'join'
   readonly id: CallId
   readonly join: CoreJoin
