@@ -609,6 +609,7 @@ export class Peer {
     const error = new HarmonyError('FORBIDDEN', movedMessage)
     if (desired.options.background !== true) this.host.onRefused(error)
     else if (!this.lockout.isSealed) this.options.onEvent({ type: 'error', error })
+    this.changed()
   }
 
   /** SEAL3. A device that is told of its removal while it returns says that it has left since. */

@@ -12,7 +12,7 @@ import { collection } from '../../src/index.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
-import { witnessWorld } from './witness-world.ts'
+import { via, witnessWorld } from './witness-world.ts'
 
 const schema = z.object({ id: z.number(), tag: z.string() })
 const collections = { notes: collection({ schema, key: 'id', indexes: { tag: { on: ['tag'] } } }) }
@@ -291,6 +291,20 @@ test('WHOLE3 a device opens offline amid an import, and a repeated import ends i
   await w.ready(w.laptop)
   await w.run(db.import((await fileOf(one => fill(one, 'last', 2)))(), replace))
   expect(await w.run(contents(db))).toBe('2 /last')
+})
+
+test('WHOLE1 half of the data are not merged into another room', async () => {
+  const w = await witnessWorld('half', { collections } as never)
+  const other = await w.open('other')
+  await w.run(other.db.put('own', 1))
+  const link = await w.run(other.db.cluster.share({ via }))
+  await w.run(importUntil(w.laptop, large, step => step === 'writing 0'))
+  w.witness.crash()
+  w.laptop.crash('kept')
+  const { cluster } = await w.laptop.open()
+  await w.run(cluster.leave())
+  await w.restart()
+  await expect(w.run(cluster.join(link, { onConflict: 'merge' }))).rejects.toThrow('only a part of these data')
 })
 
 test('WHOLE3 an interrupted import without `replace` holds nothing back', async () => {

@@ -136,6 +136,31 @@ describe.each([true, false])('with witness: %s', witness => {
     expect(await w.keysOf(other)).toBe(then === 'merges' ? 'note,own,photo,typed' : 'note,photo,typed')
   })
 
+  test('FORK10 data that come back amid a switch keep their history, and are a copy once shared', async () => {
+    const { laptop, phone, run, cluster, next, ...w } = await interrupted('copy amid')
+    await run(phone.db.cluster.leave())
+    cluster.shape('phone', {})
+    cluster.heal()
+    await run(phone.db.cluster.share({ via }))
+    await run(Promise.all([phone.db.delete('note'), laptop.db.delete('photo')]))
+    await run(phone.db.cluster.leave())
+    await run(phone.db.cluster.join(next, merging))
+    expect(await w.keysOf(phone, 'linearizable')).toBe('note,typed')
+  })
+
+  test.runIf(witness)('a second move amid a switch is reported, and its link is not shared', async () => {
+    const { laptop, phone, run, cluster, cancel, ...w } = await interrupted('second move')
+    cancel.abort()
+    const newest = await run(laptop.db.cluster.move())
+    cluster.shape('phone', {})
+    cluster.heal()
+    await w.until(phone, { witness: 'moved' })
+    await expect(run(phone.db.cluster.share())).rejects.toThrow('has moved')
+    await run(phone.db.cluster.join(newest))
+    await cluster.advance(2000)
+    expect(await w.keysOf(laptop)).toBe('note,photo,typed')
+  })
+
   test('SWITCH1 a device without space for the copy keeps its store', async () => {
     const { phone, run, cluster, next, ...w } = await moved('full')
     const { directory } = cluster.world.process('phone')
@@ -222,6 +247,11 @@ test.each(['mover', 'other device'])('SEAL9 a restored old room is sealed again 
   const putBack = w.backUp('witness')
   await run(laptop.db.cluster.move())
   await run(phone.db.cluster.join(await run(laptop.db.cluster.move())))
+  const link = await run(laptop.db.cluster.share())
+  await run(laptop.db.cluster.leave())
+  expect(laptop.filesWith(link)).toEqual([])
+  await w.reopen(laptop)
+  await run(laptop.db.cluster.join(link))
   await cluster.advance(1000)
   const [first, second] = who === 'mover' ? [laptop, phone] : [phone, laptop]
   await run(first.db.put('last', 1))

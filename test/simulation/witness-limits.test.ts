@@ -305,7 +305,7 @@ describe('a client that ignores the limits', () => {
   })
 })
 
-test('the largest value and the largest batch reach a new device', { timeout: 120_000 }, async () => {
+test('the largest value and the largest batch reach a new device', async () => {
   const w = await witnessWorld('largest')
   await w.run(w.laptop.db.put(0, bytes(16 * mib - 16).fill(0, -1)))
   await w.cluster.advance(30_000)

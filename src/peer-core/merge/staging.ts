@@ -49,12 +49,12 @@ import { branchOf } from './provenance.ts'
 import { type Contents, StagingFile } from './staging-file.ts'
 
 export interface StagingHost {
-  readonly core: Backend & Preparing & Spaces
+  readonly core: Backend & Preparing & Spaces & { isWholeIn(snapshot: string): Promise<boolean> }
   readonly life: Life
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  readonly room: Pick<Room, 'fate' | 'needsProof'>
+  readonly room: Pick<Room, 'fate' | 'needsProof' | 'isRelated'>
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -254,6 +254,8 @@ export class Staging {
     const states = await takeStates({ name: new Uint8Array(), core, snapshot }, core, read)
     try {
       const found = await Promise.all(states.map(one => branchOf(life.peer, randomId(this.host.random), one, read)))
+      // Only a room with the same history has the rest of that import.
+      if (!this.host.room.isRelated && !(await core.isWholeIn(states[0]!.snapshot.name))) throw amidImport()
       const own = states.map((one, n) => ({ ...one, history: found[n]!.histories[0]! }))
       // The store has only a part of the data if an earlier merge is unfinished.
       const earlier =
@@ -261,10 +263,10 @@ export class Staging {
       const pages = earlier?.allPages() ?? formerPages(states, read)
       // An import notes its progress in one space, and may concern all.
       const isWhole = earlier === undefined && !this.hasItems && found.every(one => one.isWhole)
-      const isContinued = earlier !== undefined && earlier.branches.size > 0
+      const isContinued = earlier !== undefined && earlier.branches.size > 0 && (isRedundant || !earlier.isRedundant)
       const branches = isContinued ? [...earlier.branches.values()] : found.map(one => ({ ...one, isWhole }))
       const batches = isRedundant ? all(async at => before?.conflicts(at), 0) : withRestOf(before, own, read)
-      return await this.write(origin, { batches, pages, branches: isRedundant ? [] : branches, isRedundant })
+      return await this.write(origin, { batches, pages, branches, isRedundant })
     } finally {
       releaseStates(states)
     }
@@ -308,10 +310,16 @@ export class Staging {
       states.push(savedStateOf(space, new FormerState(pages, async at => (await file.page(at)).items)))
     }
     async function* batches(): AsyncGenerator<MergeBatch> {
-      yield* ownBatches(states, readDefaults)
+      for await (const batch of ownBatches(states, readDefaults)) {
+        // The pages have no versions, so each row counts as written by the last commit.
+        const end = file.branches.get(keyText(batch.space))?.histories[0]?.at(-1)
+        const written = end && { at: end.last, epoch: end.id }
+        yield { ...batch, items: batch.items.map(item => ({ ...item, written })) }
+      }
       yield* all(at => file.conflicts(at), 0)
     }
-    await this.keepOnly(await this.write(file.origin, { batches: batches(), pages: file.allPages() }))
+    const contents = { batches: batches(), pages: file.allPages(), branches: [...file.branches.values()] }
+    await this.keepOnly(await this.write(file.origin, contents))
     this.host.onChange()
     return undefined
   }
@@ -412,6 +420,13 @@ async function* all(
 ): AsyncGenerator<MergeBatch> {
   for (let batch = await find(from); batch !== undefined; batch = await find(batch.next)) yield { ...batch, source: 0 }
 }
+
+const amidImport = (): HarmonyError =>
+  new HarmonyError(
+    'CONFLICT',
+    'nothing was merged, because an import has replaced only a part of these data. Let it end, and join again. A device that has left its room ends it after cluster.share',
+    { retryable: true },
+  )
 
 /** A prepared transaction has promised to commit, and could not do so in another cluster. */
 async function assertAllDecided(core: Preparing & Spaces): Promise<void> {

@@ -2,13 +2,15 @@
  * The row in which a copy notes that it has split from a room that goes on, by `leave` and `share`.
  * It is replicated, so every device of the copy has it. No backup or merge carries it.
  *
- *   60 000a 02   for each split, the latest last: id128 the room's cluster | id128 the copy's
+ *   60 000a 02   for each split, the latest last: id128 the room's cluster | id128 the copy's.
+ *                The copy's stands twice if the room's is unknown
  *
  * FORK10  The two rooms have different users. So a merge from the copy into a room without its last
  *       split neither deletes nor overwrites.
  */
 
 import { decodeIds } from '../../cluster/lockout.ts'
+import { branchesRow } from '../../core-ports/merge-notes.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { CoreReadOptions, Data } from '../../core-ports/ports.ts'
@@ -17,6 +19,7 @@ import { changeIds, type Rows } from './rows.ts'
 
 export const splitsRow = systemRows.splits.from
 const splitsMax = 8
+const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 
 export const noteSplit = (rows: Rows, from: string, copy: string): Promise<void> =>
   changeIds(rows, splitsRow, ids => (ids.at(-1) === copy ? undefined : [...ids, from, copy].slice(-2 * splitsMax)))
@@ -26,10 +29,15 @@ async function splitsIn(rows: Pick<Data, 'getMany'>, read: CoreReadOptions): Pro
   return row === undefined ? [] : decodeIds(row.value)
 }
 
+/** Data that a device has got back from its staged copy keep their history in this way. */
+export async function hasMergedBranches(rows: Pick<Data, 'getMany'>): Promise<boolean> {
+  return rawRows(await rows.getMany([branchesRow], locally))[0] !== undefined
+}
+
 /** It needs no network. */
 export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string): Promise<boolean> {
-  const ids = await splitsIn(rows, { ...readDefaults, consistency: 'local' })
-  return ids.some((id, at) => at % 2 === 0 && id === cluster)
+  const ids = await splitsIn(rows, locally)
+  return ids.some((id, at) => at % 2 === 0 && id === cluster && ids[at + 1] !== cluster)
 }
 
 /** FORK10. @param own The value of the row in the device's data. */

@@ -18,7 +18,7 @@ import { endOfHistory, isBeyond, unprovenCommits } from '../move/history-end.ts'
 import { recordReturn } from '../move/removal.ts'
 import type { Rows } from '../move/rows.ts'
 import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
-import { hasSplitFrom, noteSplit } from '../move/splits.ts'
+import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
 import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
 import { outcome } from '../outcome.ts'
 import { LinkFile } from './link-file.ts'
@@ -83,7 +83,17 @@ export class Room {
 
   /** The application has not allowed the present switch to bring commits along (SEAL7). */
   get needsProof(): boolean {
-    return this.view.stay?.onConflict === 'fail' && machine.isSwitching(this.state.links, this.view)
+    return this.view.stay?.onConflict === 'fail' && this.isSwitching
+  }
+
+  /** The room of the stay is that of the device's data, or the one to which that has moved. */
+  get isRelated(): boolean {
+    const { stay, home } = this.view
+    return this.isSwitching || (stay !== undefined && home.room === roomHash(stay.room))
+  }
+
+  private get isSwitching(): boolean {
+    return machine.isSwitching(this.state.links, this.view)
   }
 
   /** Only for a link file that exists. */
@@ -220,6 +230,11 @@ export class Room {
         return void (await outcome(done => life.recover(done)))
       case 'noteSplit':
         return void (await noteSplit(rows, job.cluster, life.peer.cluster))
+      case 'noteOrigin': {
+        const { cluster } = life.peer
+        if (job.hasPast || (await hasMergedBranches(rows))) await noteSplit(rows, cluster, cluster)
+        return undefined
+      }
       case 'compare':
         await this.until(() => life.peer.progress().raft.applied >= life.peer.progress().raft.commit)
         if (isBeyond(life.peer, formerOf(job.link))) throw unprovenCommits()
@@ -244,7 +259,7 @@ export class Room {
     const { lockout, id, holdsRequests } = life.peer
     const home = decodeHome(life.store.superblock.home)
     // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
-    const isImplied = join.onConflict === 'fail' && machine.isSwitching(this.state.links, this.view)
+    const isImplied = join.onConflict === 'fail' && this.isSwitching
     const given = {
       ...join,
       keepsSeeking: replaces && holdsRequests,

@@ -3,7 +3,8 @@
  * value, and the last one counts. Releases before 0.3 ignore the file.
  *
  * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
- * are the other `Links`, in a list of one element. They hold only for the record that follows them.
+ * are the other `Links`, in a list of one element. They hold only for the record that follows
+ * them. After a leave, that is a record which is no value.
  */
 
 import type { LinkJoinOptions } from '../../api/types.ts'
@@ -24,7 +25,6 @@ export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp'
 }
 
 export interface Links {
-  /** Without it, there is no file. */
   readonly remembered?: Remembered | undefined
   /** The link from before the last switch (SWITCH2). */
   readonly before?: Remembered | undefined
@@ -33,6 +33,8 @@ export interface Links {
   /** The cluster in which the device has last made sure of those seals (SEAL9). */
   readonly resealedIn?: string
 }
+
+const noLink = Uint8Array.of(0xff)
 
 export class LinkFile {
   /**
@@ -73,8 +75,9 @@ export class LinkFile {
       const bytes = records.length === 0 ? undefined : concatBytes(...records)
       if (bytes === undefined ? stored === undefined : stored !== undefined && equalBytes(bytes, stored)) return
       this.stored = new Uint8Array()
-      if (bytes === undefined) await removeFile(directory, linkFile)
-      else {
+      // Earlier records have the secret of the room.
+      if (links.remembered === undefined) await removeFile(directory, linkFile)
+      if (bytes !== undefined) {
         const file = await RecordFile.open(directory, linkFile)
         for (const record of records) file.append(record)
         await file.sync().finally(() => file.close())
@@ -85,8 +88,8 @@ export class LinkFile {
 }
 
 function recordsOf({ remembered, ...others }: Links, compress: boolean | undefined): readonly Uint8Array[] {
-  if (remembered === undefined) return []
   const hasOthers = Object.values(others).some(value => value !== undefined)
+  if (remembered === undefined) return hasOthers ? [encodeValue([others]).slice(), noLink] : []
   const values = [compress, hasOthers ? [others] : undefined, remembered]
   return values.filter(value => value !== undefined).map(value => encodeValue(value).slice())
 }

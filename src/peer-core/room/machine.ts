@@ -7,7 +7,7 @@
  * rest. One change runs at a time. Other calls queue behind it, unless it waits for the network.
  *
  *   join      store → enter
- *   share     enter → store
+ *   share     enter → note → store
  *   leave     leave → store
  *   switch    compare → store → abandon → leave → enter
  *   sealing   probe → store → seal, and then founding
@@ -91,6 +91,8 @@ export type Job =
   | { readonly type: 'compare' | 'probe' | 'seal'; readonly link: string }
   /** Notes in the data that they are a copy of this cluster, which goes on. */
   | { readonly type: 'noteSplit'; readonly cluster: string }
+  /** The same for data that have been in another room, or that a merge has brought from one. */
+  | { readonly type: 'noteOrigin'; readonly hasPast: boolean }
   | { readonly type: 'leave' | 'flush' | 'recover' }
 
 /** The staged copy of the data from before the store was dropped. */
@@ -125,6 +127,8 @@ export interface View {
   /** It is forked, or is giving way to another cluster in its room. */
   readonly isRepairing: boolean
   readonly isSealed: boolean
+  /** The witness of its stay says that this room has moved. */
+  readonly isTurnedAway: boolean
   /** Sealed without a commit, so the store does not know it. */
   readonly isAbandoned: boolean
   /** See `holdsRequests` in `cluster/life/health.ts`. */
@@ -342,7 +346,7 @@ const isInBackground = ({ callers }: Change): boolean =>
 function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[] {
   const { links, view } = machine
   if (kind === 'resume' || kind === 'remember' || job.type === 'compare' || job.type === 'probe') return []
-  if (kind === 'share') return job.type === 'store' ? [leave(), store(from.links)] : []
+  if (kind === 'share') return job.type === 'enter' ? [] : [leave(), store(from.links)]
   // A seal whose answer was lost names this device, so its next call goes on from there.
   if (kind === 'sealing') return [store({ ...from.links, remembered: withoutOwnMove(from.links.remembered) })]
   if (job.type === 'store') return [store(from.links)]
@@ -355,7 +359,7 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
   if (before === undefined || before.link !== job.join.link)
     return links === from.links ? leaves : [...leaves, store(from.links)]
   // INVITE3. A device that had only sought this room forgets it.
-  if (!isAtHome(view.home, roomHash(job.join.room))) return [...leaves, store({})]
+  if (!isAtHome(view.home, roomHash(job.join.room))) return [...leaves, store(only(undefined, links))]
   return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
 }
 
@@ -409,7 +413,8 @@ function takeUpCalls(machine: Machine): void {
 }
 
 function mustWait(machine: Machine, change: Change, call: Call): boolean {
-  if (call.type === 'move' && isMoving(change)) return false
+  // A move joins one that is under way. It may correct the address of one that is only trying it.
+  if (call.type === 'move' && isMoving(change)) return change.jobs[0]!.type === 'probe'
   // The database has to open, also if a full disk holds up its move.
   if (call.type === 'join' && change.kind === 'founding') return !changesNothing(machine, call.join)
   if (!isInterruptible(change)) return true
@@ -447,10 +452,10 @@ function takeUp(machine: Machine, call: Call): void {
 
 /** The link goes last. If a crash keeps it, the next start sees that the peer has left. */
 function leaveRoom(machine: Machine, call: Call): void {
-  machine.links = {}
+  machine.links = only(undefined, machine.links)
   machine.joined = undefined
   machine.effects.push({ type: 'dropDecisions' })
-  begin(machine, 'leave', [leave(), store({})], [call])
+  begin(machine, 'leave', [leave(), store(machine.links)], [call])
 }
 
 /** A first join or a repair ends with a leave. A member stays, and only its call ends. */
@@ -508,8 +513,12 @@ function join(machine: Machine, given: JoinCall): void {
   if (leadsAway(join.link, view.home) && !replaces) return switchTo(machine, call)
   const isRedirected = stay !== undefined && formerRoomIn(join.link, stay) !== undefined
   if ((stay !== undefined || view.isForked) && !replaces && !isRedirected) return pass(machine, call)
-  if (fateOf(links, view) === 'wait' && join.onConflict === 'fail' && !replaces && !leadsToCopy(join, view))
-    throw new HarmonyError('ROOM_CONFLICT', foreignCopy)
+  if (fateOf(links, view) === 'wait' && join.onConflict === 'fail' && !replaces && !leadsToCopy(join, view)) {
+    const error = new HarmonyError('ROOM_CONFLICT', foreignCopy)
+    if (join.background !== true) throw error
+    machine.effects.push({ type: 'report', error })
+    return answer(machine, call)
+  }
   // Its data were on their way into the room that has moved.
   const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(stay) } : join
   const next = linksFor(machine, asked)
@@ -590,8 +599,8 @@ function resume(machine: Machine): void {
 }
 
 function forget(machine: Machine): void {
-  machine.links = {}
-  begin(machine, 'remember', [store({})])
+  machine.links = only(undefined, machine.links)
+  begin(machine, 'remember', [store(machine.links)])
 }
 
 // Sharing and moving
@@ -602,7 +611,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const { stay, home } = view
   const { signaling, ...options } = call.options
   if (stay !== undefined) {
-    if (hasMoved(machine, view) && home.room === roomHash(stay.room))
+    if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHash(stay.room)))
       throw new HarmonyError('ROOM_CONFLICT', roomHasMoved)
     const link = links.remembered?.link ?? stay.link
     return answer(machine, call, link ?? encodeLink({ ...stay, signaling: signaling ?? stay.signaling ?? [] }))
@@ -619,12 +628,18 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
     // The old room goes on without this peer.
     const link = encodeLink({ ...room, former: [view.end] })
     const remembered = { ...rememberedOf({ ...options, onConflict: 'fail' }, link), move: splitting }
-    return found(machine, { remembered }, [call])
+    return found(machine, only(remembered, links), [call])
   }
   const link = encodeLink(room)
   const join: CoreJoin = { ...options, ...room, link, ownSignaling: undefined, bootstrap: true, onConflict: 'fail' }
   // The room comes first: a remembered link whose room was never founded would lead nowhere.
-  begin(machine, 'share', [{ type: 'enter', join }, store({ remembered: rememberedOf(join, link) })], [call])
+  const hasPast = home.standing === 'left' || view.copy !== undefined
+  const jobs: Job[] = [
+    { type: 'enter', join },
+    { type: 'noteOrigin', hasPast },
+    store(only(rememberedOf(join, link), links)),
+  ]
+  begin(machine, 'share', jobs, [call])
 }
 
 const splitting = { stage: 'founding', isSplit: true } as const
@@ -696,7 +711,7 @@ function look(machine: Machine): void {
     // Another member has removed this peer.
     if (view.hasLeft && remembered.move?.stage !== 'founding' && !isOnItsWay(machine, view)) return forget(machine)
   }
-  if (view.isSealed && machine.told !== view.cluster && !isSwitching(links, view)) {
+  if (machine.told !== view.cluster && hasMoved(machine, view) && !isSwitching(links, view)) {
     machine.told = view.cluster
     machine.effects.push({ type: 'tellMoved' })
   }
@@ -746,7 +761,7 @@ export const isSwitching = ({ remembered }: Links, { home }: View): boolean =>
 
 /** The device waits for the new link, or for the room of that link. */
 export const hasMoved = ({ change }: State, view: View): boolean =>
-  (change === undefined || !isMoving(change)) && view.isSealed
+  (change === undefined || !isMoving(change)) && (view.isSealed || (view.copy !== undefined && view.isTurnedAway))
 
 /** Undefined once the move was given up. Without a caller that could try again, it waits. */
 export function sealOptions({ change, links }: State, job: Job): { force: boolean; isAwaited: boolean } | undefined {
@@ -793,11 +808,18 @@ const rememberedOf = (
   link: string,
 ): Remembered => ({ link, rtc, tcp, role, onConflict: onConflict === 'merge' ? onConflict : 'fail' })
 
+/** The seals of a device outlast its stay in a room (SEAL9). */
+const only = (remembered: Remembered | undefined, { sealed }: Links): Links => ({
+  remembered,
+  ...(sealed && { sealed }),
+})
+
 /** What the store remembers for this join. The same object if nothing changes. */
 function linksFor({ links, view }: Machine, join: CoreJoin): Links {
   const { remembered } = links
-  if (join.link === undefined) return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : {}
-  if (remembered?.link !== join.link) return { remembered: rememberedOf(join, join.link) }
+  if (join.link === undefined)
+    return remembered === undefined || isIn(decodeLink(remembered.link), join) ? links : only(undefined, links)
+  if (remembered?.link !== join.link) return only(rememberedOf(join, join.link), links)
   // The merge that the application has asked for is not over.
   const goesOn = view.copy !== undefined && remembered.onConflict === 'merge'
   const next = { ...remembered, ...rememberedOf(goesOn ? { ...join, onConflict: 'merge' } : join, join.link) }

@@ -57,6 +57,9 @@ export const viewOf = ({ life, platform: { random }, copy }: Seen, stays: Stays)
   get isSealed() {
     return life.peer.lockout.isSealed
   },
+  get isTurnedAway() {
+    return life.peer.witness.server?.isSealed === true
+  },
   get isAbandoned() {
     return life.peer.lockout.isAbandoned
   },

@@ -82,7 +82,15 @@ function viewOf(world: World): View {
   const { home, stay, last, phase, copy, isAbandoned, hasData } = world
   return {
     ...{ home, stay, last, isAbandoned, isSealed: isAbandoned, cluster: clusterOf(world.room) },
-    ...{ isOver: false, isDropping: false, isForked: false, isRepairing: false, voters: undefined, witness: undefined },
+    ...{
+      isOver: false,
+      isDropping: false,
+      isForked: false,
+      isRepairing: false,
+      isTurnedAway: false,
+      voters: undefined,
+      witness: undefined,
+    },
     isSearching:
       stay?.background === true && phase === 'looking' && !(isHome(world, stay) && home.standing === 'member'),
     isMember: phase === 'member',
