@@ -46,6 +46,8 @@ const kept = [
   [71910006, 22],
   [71920016, 38],
   [71920046, 60],
+  [71920088, 28],
+  [71920115, 54],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

@@ -55,21 +55,20 @@ export class PreviewRun {
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
   }
 
-  /**
-   * D24. Call it when the run has read the draft's document. @throws ABSENT if it is another one.
-   */
-  assertCreated(): void {
+  /** D24. Call it when the run has read the draft's document. `ABSENT` if that is another one. */
+  failureOfCreator(): unknown {
     const { state } = this.host
     const { creators, target, claim } = this.call
-    if (claim && isDisplaced(claim, state.drafts.get(claim.creator)?.inserted)) throw displaced().cause
+    if (claim && isDisplaced(claim, state.drafts.get(claim.creator)?.inserted)) return displaced().cause
     for (const id of creators) {
       const creator = state.drafts.get(id)
       if (hasFailed(state, id) || creator?.created === null)
-        throw absent('the draft that creates its document fails').cause
+        return absent('the draft that creates its document fails').cause
       if (target === undefined || creator?.created?.has(target.name) !== false) continue
       // A put would bring back a document whose generated id is lost.
-      if (creator.isOfApp && creator.defaults.some(value => value === target.id)) throw withLostId(target).cause
+      if (creator.isOfApp && creator.defaults.some(value => value === target.id)) return withLostId(target).cause
     }
+    return undefined
   }
 
   /** Returns false if the run has to be repeated, with this object. */

@@ -236,6 +236,7 @@ export class Preview {
     let running: Promise<unknown> | undefined
     let own: CoreTransaction | undefined
     let refusal: DraftRefusal | undefined
+    let ofCreator: unknown
     this.state.trace = trace
     this.state.onWrite = written => {
       ops = written
@@ -250,7 +251,8 @@ export class Preview {
           const run = () => call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
           running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
           await running
-          record.assertCreated()
+          ofCreator = record.failureOfCreator()
+          if (ofCreator !== undefined) throw ofCreator
           if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
         },
         // Another attempt would read the same state.
@@ -269,7 +271,8 @@ export class Preview {
         Promise.resolve(running).then(end, end)
       }
       if (isHarmonyError(error) && ofTheStore.includes(error.code)) throw error
-      if (trace.assumed.length > 0) trace.doubt()
+      // The failure of a creator follows from no assumption of this run.
+      if (trace.assumed.length > 0 && ofCreator === undefined) trace.doubt()
       // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
       const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
       if (reason !== undefined) refusal = { code: codeOf(error), reason }

@@ -41,7 +41,10 @@ function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, 
   const top = topOf(path)
   const fields = 'change' in call ? call.change : 'document' in call ? call.document : {}
   const isDerived = kind === 'number to text' || path !== top || screen.app.shape.variants !== undefined
-  if (isDerived && hasOtherBase && 'change' in call && top in fields) return true
+  // `migrate` reads the tag to find the field of a variant, so that field derives from the tag, too.
+  const readsTag = !kind.startsWith('new') && screen.app.shape.fields.every(({ name }) => name !== top)
+  const namesSource = top in fields || (readsTag && 'kind' in fields)
+  if (isDerived && hasOtherBase && 'change' in call && namesSource) return true
   if (!isMutator) return isOperator(fields[top]) && (kind !== 'new default' || path !== top)
   if (kind === 'new default') return false
   return top in fields || ('query' in call && namesOf(screen.app, call.query).map(topOf).includes(top))
