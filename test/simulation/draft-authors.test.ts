@@ -297,6 +297,18 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok', 'ok'])
   })
 
+  const moved = release(z.object({ id, text: z.string().nullish() }), {
+    version: 2,
+    migrate: ({ id, body }: AnyNote) => ({ id, text: body }),
+  })
+  story(kind, 'D29 a null in a renamed field is not lost', moved, async ({ open, quit, stored }) => {
+    const { db } = await open(release(z.object({ id, body: z.string().nullish() })))
+    await stored.put({ id: 1 })
+    await db.mutate.edit({ id: 1, body: null } as never).kept
+    await quit(db)
+    expect(await (await open()).send()).toEqual(['VALIDATION'])
+  })
+
   const passing = release(type({ id: 'number', 'text?': 'string', 'tag?': 'string' }), migration)
   story(kind, 'D29 so does a schema that passes the former field on', passing, async ({ open, quit, stored }) => {
     const { db } = await open(release(type({ id: 'number', 'body?': 'string', 'tag?': 'string' })))

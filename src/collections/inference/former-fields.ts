@@ -51,7 +51,7 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
       // Without the former field, `migrate` may pass on what is stored under the new name.
       const wanted = isRemoval ? await probes.run(places.reduce(withoutFieldAt, input)) : meant
       const isStored = (place: Place): boolean =>
-        (valueAt(given, path) ?? valueAt(given, place)) === undefined ||
+        (isRemoval && valueAt(given, place) === undefined) ||
         [given, ...results].some(one => isSame(valueAt(wanted, place), valueAt(one, place)))
       const lost = places.filter(place => !isStored(place) && !isSetAnew(place))
       if (lost.length > 0 && !(isRemoval && (await haveDefaults(definition, results[0]!, lost)))) throw refusal()
