@@ -55,11 +55,15 @@ async function checkSame(drawn: Case, own: Played): Promise<void> {
     throw new Violation('Same', `a direct call decides otherwise where ${doubt}`, own.lines)
 }
 
-/** Documents are compared after the last draft, which may have overwritten an earlier fault. */
+/**
+ * A later draft may overwrite a wrong result. A wrong preview shows only on a screen, although it
+ * is the base of the next draft.
+ */
 async function hidesFault(drawn: Case, build: Build): Promise<boolean> {
-  for (let length = 1; length < drawn.offline.length; length++)
-    if ((await play({ ...drawn, offline: drawn.offline.slice(0, length), later: [] }, [build, build])).violation)
-      return true
+  for (let length = 1; length <= drawn.offline.length; length++) {
+    const shorter = { ...drawn, isWatched: true, offline: drawn.offline.slice(0, length), later: [] }
+    if ((await play(shorter, [build, build])).violation) return true
+  }
   return false
 }
 

@@ -50,12 +50,6 @@ function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, 
   return top in fields || ('query' in call && namesOf(screen.app, call.query).map(topOf).includes(top))
 }
 
-/** `migrate` converts a part of a value only if the base has that part, and so hits its operator. */
-function mayHitByBase({ kind, path }: Release, { call, isMutator }: Pending): boolean {
-  const [top, ...inner] = path.split('.')
-  return !isMutator && !kind.startsWith('new') && inner.length > 0 && 'change' in call && isOperator(call.change[top!])
-}
-
 export class Queue {
   private readonly journey: Journey
   /** The ids of documents whose creation was refused, or has taken another id. */
@@ -99,9 +93,7 @@ export class Queue {
       doubts.push('a draft builds on one that has ended otherwise than shown')
     if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
       doubts.unshift('a mutator passes a field under its former name')
-    if (release && hasOtherBase && mayHitByBase(release, draft))
-      doubts.unshift('a converted field may differ from its base')
-    else if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
+    if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
     else if (release && isHitBy(release, draft, hasOtherBase || this.journey.mayLackBase))
       doubts.push('a converted field may differ from its base')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
