@@ -49,6 +49,7 @@ const kept = [
   [71920088, 28],
   [71920115, 54],
   [71920141, 46],
+  [71920201, 9],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

@@ -4,6 +4,7 @@
  * only after a violation, or where the model allows two outcomes.
  */
 import { type Build, thisBuild } from '../mixed-builds.ts'
+import { releaseOf } from './draw/apps.ts'
 import type { Case, Step } from './draw/cases.ts'
 import { type Decision, type Law, Violation } from './judge.ts'
 import type { Doubt } from './model/verdict.ts'
@@ -25,6 +26,8 @@ const direct = (steps: readonly Step[]): Step[] => steps.map(step => ({ ...step,
 const onPlainPath = (drawn: Case): Case => ({
   ...drawn,
   role: 'alone',
+  // The role decides whether `migrate` may fail, and both runs need the same release.
+  release: { ...drawn.release, fails: releaseOf(drawn).failsFor !== undefined },
   online: direct(drawn.online),
   later: direct(drawn.later),
 })
