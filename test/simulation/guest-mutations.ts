@@ -172,7 +172,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'all guests share their idempotency keys',
     file: 'src/sync/server/guest-rows.ts',
-    edits: [['rowKey(6, encodeText(id), ', 'rowKey(6, encodeText(id.slice(0, 1)), ']],
+    edits: [['usedKeys.from, encodeText(id), ', 'usedKeys.from, encodeText(id.slice(0, 1)), ']],
     run: 'rules',
   },
   {
