@@ -160,6 +160,8 @@ export default defineConfig([
     tsconfig: 'platform/node/tsconfig.json',
     platform: 'node',
     target: nodeTarget,
+    // Names and lines stay, for stack traces.
+    minifySyntax: true,
     esbuildPlugins: [poolThreadSource],
     skipNodeModulesBundle: true,
     define: { 'process.env.HARMONYDB_VERSION': JSON.stringify(manifest.version) },

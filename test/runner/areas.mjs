@@ -16,7 +16,7 @@ export const areas = {
     endurance`,
   collections: 'collections document queries totals words migration operators',
   demo: 'demo',
-  drafts: 'lifetime laws draft screen offline simulation/rules apps/notes engines/shared-tabs node/members',
+  drafts: 'lifetime laws draft withdrawn screen offline simulation/rules apps/notes engines/shared-tabs node/members',
   encryption: 'encrypt',
   examples: 'apps/ examples manual booking guide- site\\b',
   guests: 'guest unit/sync rule call- pipelined',
@@ -39,7 +39,7 @@ export const areas = {
   threads: 'threads readers writers shared-reader shared-writer parallel-batch',
   timers: 'timers',
   transactions: 'transaction locks commit\\b prepared bank across-spaces additions contended checkers inner-writes',
-  witnesses: 'witness',
+  witnesses: 'witness waste',
 }
 
 /**

@@ -19,8 +19,8 @@ export const split = {
       prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
       rules screen servers share shared-tabs shared-tabs-writes slow-* snapshot* spaces successors survivors
       suspended switch tab-* tabs three-way-merge timers totals trace traffic transactions unreachable upgrades
-      verify-backup watch-all watches witness witness-cases witness-forgeries witness-limits witness-moves
-      witness-released witness-round-trips`,
+      verify-backup waste watch-all watches withdrawn-uploads witness witness-cases witness-forgeries witness-limits
+      witness-moves witness-released witness-round-trips`,
   },
   node: {
     extended: `

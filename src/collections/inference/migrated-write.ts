@@ -332,7 +332,7 @@ async function asStored(probes: Probes, { input, results }: Sample): Promise<Fie
 async function validatedMerge({ probes, old, current }: Merging, given: Fields, update: Update): Promise<Fields> {
   const { definition } = probes
   const { made } = await carriedOut(probed(definition, given))
-  // As in a migration, what this schema strips is dropped. K6 would keep it if it counted as stored.
+  // As in a migration, what this schema strips is dropped. As a stored field, K6 would keep it.
   const declared = missingIn(made, given).reduce(withoutFieldAt, given)
   const outputs = Object.entries(old.isOutput ? withoutUndefined(old.fields) : {})
     .filter(([name, value]) => isSame(value, fieldOf(given, name)))

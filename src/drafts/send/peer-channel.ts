@@ -7,7 +7,7 @@
  * D20  A draft is refused only as the first of its transaction, on the newest state, and its batch
  *      ends there. So the watermark passes a refusal only after the outbox has stored it.
  * D29  No run of a mutator strips a value that its author has declared, unless `migrate` drops it.
- *      A tab whose version is not higher leaves the draft pending. Any other refuses it, as hosts do.
+ *      A tab whose version is not higher leaves the draft pending. Others refuse it, as hosts do.
  */
 
 import type { Database, Transaction } from '../../api/types.ts'

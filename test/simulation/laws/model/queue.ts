@@ -41,7 +41,7 @@ function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, 
   const top = topOf(path)
   const fields = 'change' in call ? call.change : 'document' in call ? call.document : {}
   const isDerived = kind === 'number to text' || path !== top || screen.app.shape.variants !== undefined
-  // `migrate` reads the tag to find the field of a variant, so that field derives from the tag, too.
+  // `migrate` reads the tag to find the field of a variant, so that field derives from it, too.
   const readsTag = !kind.startsWith('new') && screen.app.shape.fields.every(({ name }) => name !== top)
   const namesSource = top in fields || (readsTag && 'kind' in fields)
   if (isDerived && hasOtherBase && 'change' in call && namesSource) return true
