@@ -12,7 +12,7 @@ import { type Divergence, isShared } from '../../core-ports/merge-branch.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { Data, Spaces } from '../../core-ports/ports.ts'
 import { timerIdOf } from '../../core-ports/timer-rows.ts'
-import { isApart, splitsRow } from '../move/splits.ts'
+import { isApart, keepSplits, splitsRow } from '../move/splits.ts'
 import { finderIn } from './former-state.ts'
 import { divergenceOf, lacksCommitsOf, unknownTo } from './provenance.ts'
 import type { StagingFile } from './staging-file.ts'
@@ -118,7 +118,10 @@ export class Comparison {
     // A replica that is behind lacks the epochs.
     const latest = await latestVersion(space.length === 0 ? core : core.space(space), readDefaults)
     const find = finderIn(file.pages.get(keyText(none)) ?? [], async at => (await file.page(at)).items)
-    const isCopy = await isApart((await find(splitsRow))?.value, core)
+    const splits = (await find(splitsRow))?.value
+    // Data that come back stay a copy, and keep their provenance.
+    if (isAlone && splits !== undefined) await keepSplits(core, splits)
+    const isCopy = await isApart(splits, core)
     if (peer !== life.peer)
       throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
     const branch = file.branches.get(keyText(space))

@@ -24,6 +24,10 @@ const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 export const noteSplit = (rows: Rows, from: string, copy: string): Promise<void> =>
   changeIds(rows, splitsRow, ids => (ids.at(-1) === copy ? undefined : [...ids, from, copy].slice(-2 * splitsMax)))
 
+/** For a new store of the same device. @param own The value of the row in its former one. */
+export const keepSplits = (rows: Rows, own: Uint8Array): Promise<void> =>
+  changeIds(rows, splitsRow, ids => (ids.length === 0 ? decodeIds(own) : undefined))
+
 async function splitsIn(rows: Pick<Data, 'getMany'>, read: CoreReadOptions): Promise<readonly string[]> {
   const [row] = rawRows(await rows.getMany([splitsRow], read))
   return row === undefined ? [] : decodeIds(row.value)
