@@ -524,7 +524,7 @@ function join(machine: Machine, given: JoinCall): void {
   const next = linksFor(machine, asked)
   const jobs: Job[] = next === links ? [] : [store(next)]
   takeOver(machine)
-  const kind = isSwitching(next, view) ? 'switch' : 'join'
+  const kind = isSwitching(next, view) || isOnItsWay({ ...machine, links: next }, view) ? 'switch' : 'join'
   machine.joined = kind === 'join' ? join.room : undefined
   begin(machine, kind, [...jobs, { type: 'enter', join: asked, replaces: stay !== undefined }], [call])
 }
