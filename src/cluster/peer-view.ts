@@ -13,7 +13,15 @@ import type { WitnessClient } from './witness/client.ts'
 interface Seen
   extends Pick<
     View,
-    'cluster' | 'failure' | 'health' | 'isRestored' | 'isForked' | 'hasStagedData' | 'dissolvedInto' | 'hasFoundingLock'
+    | 'cluster'
+    | 'failure'
+    | 'health'
+    | 'isRestored'
+    | 'isForked'
+    | 'hasStagedData'
+    | 'dissolvedInto'
+    | 'hasFoundingLock'
+    | 'received'
   > {
   readonly isSealed: boolean
   readonly store: Store
@@ -34,7 +42,7 @@ export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRe
     hasData: () => group.hasData || (host.hasStagedData() && membership().isSoleVoter),
     hasLeader: () => group.leader !== undefined,
     hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
-    lacksData: () => !group.hasData && host.awaitsRoom(),
+    awaitsData: () => !group.hasData && host.awaitsRoom(),
     isElecting: () => group.isElecting,
     now: () => host.clientClock.now(),
   }
@@ -77,7 +85,7 @@ export function peerView(seen: Seen): View {
     isBlank: isEmpty && !store.isReplacement,
     isDissolved: replica?.isDissolved === true,
     dissolvedInto: seen.dissolvedInto,
-    received: (replica?.received ?? 0) + witness.received,
+    received: seen.received,
     linked: advertsWith(links, log),
     witness: replica?.witness === undefined && log === undefined ? undefined : witness.view,
     isReachable: links.reachable(),

@@ -19,16 +19,16 @@ import type { RaftStatus } from '../raft/types.ts'
 import { Checkpoints } from '../raft-group/checkpoints.ts'
 import { newGroup } from '../raft-group/group-log.ts'
 import type { Replica } from '../raft-group/replica.ts'
-import { movedMessage } from '../witness/wire.ts'
 import type { Clients } from './clients/clients.ts'
 import { ClusterNote } from './cluster-note.ts'
 import { Group, type SharedHost } from './group.ts'
 import { absence, buildIn, healthOf, holdsRequests, isArriving, isAtRest, type Vitals } from './life/health.ts'
-import { decodeHome, roomHash } from './life/home.ts'
+import { decodeHome } from './life/home.ts'
 import { fullDiskIn, isUnattended, roomOf } from './life/machine.ts'
 import type { Failure, Repair, View } from './life/view.ts'
 import { Links } from './links.ts'
 import { Lockout, movedError } from './lockout.ts'
+import { isInOwnRoom, LockoutEffects } from './lockout-effects.ts'
 import { VoteCheck } from './lost-vote.ts'
 import type { PeerHost } from './peer-host.ts'
 import { counts } from './peer-status.ts'
@@ -82,6 +82,7 @@ export class Peer {
   private readonly administration: Administration
   private readonly clusterNote: ClusterNote
   readonly checkpoints: Checkpoints
+  private readonly lockoutEffects: LockoutEffects
   private readonly vitals: Vitals
   private readonly quorumWait: QuorumWait
   /** Set once the peer has stopped or closed. Every request gets this error from then on. */
@@ -113,7 +114,7 @@ export class Peer {
     this.lockout = new Lockout({
       engine: store.engine,
       cluster: () => this.cluster,
-      onChange: () => clock.soon(() => this.end === undefined && this.guarded(() => this.onLockout())),
+      onChange: () => clock.soon(() => this.end === undefined && this.guarded(() => this.lockoutEffects.onChange())),
     })
     this.links = new Links({
       isSealed: () => this.lockout.isSealed,
@@ -134,6 +135,12 @@ export class Peer {
       },
       onRefused: (error, isStranger) => this.onRefused(error, isStranger),
       onEvent: options.onEvent,
+    })
+    this.lockoutEffects = new LockoutEffects({
+      ...{ host, lockout: this.lockout, links: this.links },
+      groups: () => this.groups,
+      report: error => options.onEvent({ type: 'error', error }),
+      changed: () => this.changed(),
     })
     this.voteCheck = new VoteCheck(this, options.onEvent)
     store.engine.setDiskFull(this.paused !== undefined)
@@ -330,6 +337,7 @@ export class Peer {
       dissolvedInto,
       hasFoundingLock,
       isSealed: this.lockout.isSealed,
+      received: this.received,
     }
     return peerView({ health: this.health(), ...facts, ...parts })
   }
@@ -393,7 +401,7 @@ export class Peer {
 
   /** For demonstrations and tests. */
   partition(cut: boolean): void {
-    this.links.partition(cut || this.isInAbandonedRoom)
+    this.links.partition(cut || this.lockoutEffects.isInAbandonedRoom)
     this.witness.partition(cut)
     for (const { replica } of this.groups) replica?.wake()
     this.changed()
@@ -412,7 +420,7 @@ export class Peer {
         ...buildIn(this.host.state(), this.options.levelMax),
       },
     )
-    if (this.isInAbandonedRoom) this.links.partition(true)
+    if (this.lockoutEffects.isInAbandonedRoom) this.links.partition(true)
     if (join.mesh === undefined) this.lockout.reload()
   }
 
@@ -581,56 +589,13 @@ export class Peer {
     this.options.onDamaged?.(error)
   }
 
-  // Seals and removals
-
-  /** The links are those of the room from which the data of this peer are. */
-  private get isInOwnRoom(): boolean {
-    const room = roomOf(this.host.state())
-    return room !== undefined && decodeHome(this.store.superblock.home).room === roomHash(room)
-  }
-
-  private get isInAbandonedRoom(): boolean {
-    return this.lockout.isAbandoned && this.isInOwnRoom
-  }
-
-  /** SEAL1. After a seal by commit the links stay, so that all members learn of it. */
-  private onLockout(): void {
-    if (!this.lockout.isSealed) return
-    for (const { clients } of this.groups) clients.failAll(movedError)
-    this.links.unlinkPresence()
-    if (this.isInAbandonedRoom) this.links.partition(true)
-    if (this.isInOwnRoom) this.refuseOldLink()
-    this.changed()
-  }
-
-  private refuseOldLink(): void {
-    const { desired } = this.host.state()
-    if (desired.type !== 'room') return
-    const error = new HarmonyError('FORBIDDEN', movedMessage)
-    if (desired.options.background !== true) this.host.onRefused(error)
-    else if (!this.lockout.isSealed) this.options.onEvent({ type: 'error', error })
-    this.changed()
-  }
-
-  /** SEAL3. A device that is told of its removal while it returns says that it has left since. */
-  private isAboutLockout(from: PeerId, { type }: PeerMessage): boolean {
-    const { lockout, links } = this
-    if (type === 'admit' && lockout.keepsOut(from)) {
-      // A follower may not know yet that the device has returned.
-      if (this.group.leader === this.id) links.send(from, { type: 'dismissed' })
-    } else if (type === 'dismissed' && lockout.returning.has(this.id)) links.send(from, { type: 'departed' })
-    else if (type === 'departed' && lockout.keepsOut(from)) lockout.returning.add(from)
-    else return false
-    return true
-  }
-
   // Groups and links
 
   private makeWitness(): WitnessClient {
     const { platform, id: self, store, options } = this
     const soon = (run: () => void): void => platform.clock.soon(() => this.end === undefined && this.guarded(run))
     // A server that only introduces the peers has no say in their room.
-    const isTrusted = (): boolean => this.isInOwnRoom && this.replica?.witness !== undefined
+    const isTrusted = (): boolean => isInOwnRoom(this.host) && this.replica?.witness !== undefined
     return new WitnessClient({
       ...{ platform, self, directory: store.directory, startTransfer: options.startTransfer },
       engine: store.engine,
@@ -640,7 +605,7 @@ export class Peer {
       isLinked: peer => this.links.adverts.has(peer),
       isWorking: () => this.host.state().phase.type === 'member' && this.group.leader !== undefined,
       isArriving: () => isArriving(this.host.state(), this.host.clientClock.now()),
-      isStranger: () => !this.isInOwnRoom && decodeHome(store.superblock.home).standing !== 'none',
+      isStranger: () => !isInOwnRoom(this.host) && decodeHome(store.superblock.home).standing !== 'none',
       guarded: run => this.guarded(run),
       forked: isRedundant => soon(() => this.forked(isRedundant())),
       onSameId: () => soon(() => this.isForked || this.takeNewId()),
@@ -652,7 +617,7 @@ export class Peer {
       report: error => soon(() => this.lockout.isSealed || options.onEvent({ type: 'error', error })),
       isReturning: () => this.lockout.returning.has(self),
       onRemoved: () => soon(() => isTrusted() && this.host.onDismissed()),
-      onSealed: () => (isTrusted() ? this.lockout.setAbandoned(true) : soon(() => this.refuseOldLink())),
+      onSealed: () => (isTrusted() ? this.lockout.setAbandoned(true) : soon(() => this.lockoutEffects.refuseOldLink())),
     })
   }
 
@@ -760,7 +725,7 @@ export class Peer {
 
   private onMessage(from: PeerId, message: PeerMessage): void {
     const { group, administration } = this
-    if (this.replica === undefined || this.isAboutLockout(from, message)) return
+    if (this.replica === undefined || this.lockoutEffects.handles(from, message)) return
     this.ticker.rouse()
     administration.heard(from)
     if (message.type === 'committed' || message.type === 'forgotten') return this.voteCheck.received(from, message)

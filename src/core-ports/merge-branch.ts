@@ -7,6 +7,7 @@
  */
 import type { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { partitionPoint } from '../base/search.ts'
+import { epochAt } from '../raft-group/state-machine/epochs.ts'
 
 /** A commit: this version of the history that leads to this epoch. */
 export interface Provenance {
@@ -69,7 +70,7 @@ export function forkPoint(one: History, other: History): number {
 export function lacksEndOf(history: History, epochs: readonly Omit<Span, 'last'>[], latest: number): boolean {
   const end = history.at(-1)
   if (end === undefined) return false
-  const epoch = epochs[partitionPoint(epochs, ({ first }) => first <= end.last) - 1]
+  const epoch = epochAt(epochs, end.last)
   return end.last > latest || (epoch !== undefined && epoch.id !== end.id)
 }
 

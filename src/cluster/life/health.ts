@@ -24,7 +24,7 @@ export interface Vitals {
   /** The superblock says so. */
   hasLeftHome(): boolean
   /** The store was dropped for a room, and has received none of its data. */
-  lacksData(): boolean
+  awaitsData(): boolean
   membership(): Membership
   /** A leader was known a moment ago. */
   isElecting(): boolean
@@ -53,7 +53,7 @@ export function absence(state: State, vitals: Vitals): HarmonyError | undefined 
 
 /** The Raft group of a peer that has left gets no ticks, so the peer first applies its log. */
 function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
-  if ((desired.type === 'none' || desired.type === 'left') && vitals.lacksData()) return true
+  if ((desired.type === 'none' || desired.type === 'left') && vitals.awaitsData()) return true
   const isRestarted = desired.type === 'none' && vitals.hasLeftHome()
   if ((desired.type !== 'left' && !isRestarted) || roomPhaseIn(phase) !== undefined || !vitals.isRestored())
     return false
@@ -67,8 +67,8 @@ function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
  * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer, or
  * one whose empty store would answer for the data that it has had.
  */
-export function holdsRequests(state: State, { hasData, isForked, lacksData }: Vitals): boolean {
-  if (isForked() || (lacksData() && standingIn(state.phase) !== 'member')) return true
+export function holdsRequests(state: State, { hasData, isForked, awaitsData }: Vitals): boolean {
+  if (isForked() || (awaitsData() && standingIn(state.phase) !== 'member')) return true
   const visit = seekingVisit(state)
   return visit !== undefined && (!hasData() || visit.desired.options.onConflict === 'discard-local')
 }

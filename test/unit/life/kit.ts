@@ -41,7 +41,7 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
       isRestored: () => isRestored,
       isForked: () => sight.isForked === true,
       hasLeftHome: () => sight.home?.standing === 'left',
-      lacksData: () => false,
+      awaitsData: () => false,
       membership: () => membership,
       isElecting: () => false,
       now: () => now,
