@@ -46,6 +46,8 @@ export class Device {
   readonly delays = new Map<Excuse, number>()
   /** From its `leave` until it has merged back. */
   isAway = false
+  /** From its first `join` with data of its own until one has worked. A failed one is taken back. */
+  isEntering = false
   /** The room has moved, so its user decides no conflict of the old one. */
   awaitsLink = false
   /** A page has heard that the room has another history, and the app has yet to decide. */
@@ -100,6 +102,11 @@ export class Device {
 
   get isApart(): boolean {
     return this.place.type === 'apart'
+  }
+
+  /** Its calls may reach its own data, and not the room. */
+  get isOutside(): boolean {
+    return this.isApart || this.isEntering
   }
 
   get hasShownData(): boolean {

@@ -17,9 +17,10 @@ export async function callLedger(
   type: LedgerCall['type'],
   ballastBytes = 0,
 ): Promise<boolean> {
-  const { db, name, state, isApart, isAway } = device
+  const { db, name, state, isOutside, isAway } = device
   // A newcomer commits to its own data until it has found its room.
-  if (db === undefined || state === 'frozen' || isApart || isAway || db.cluster.status().health === 'solo') return false
+  if (db === undefined || state === 'frozen' || isOutside || isAway || db.cluster.status().health === 'solo')
+    return false
   const call: LedgerCall = { type, device: name, madeMs: context.nowMs }
   const number = context.history.ledger.push(call) - 1
   const work =

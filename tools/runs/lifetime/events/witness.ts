@@ -16,7 +16,7 @@ const single = (name: string, event: (scene: WitnessScene) => Promise<unknown>) 
 
 async function move({ context, witness }: WitnessScene, device: Device, isWanted: boolean): Promise<void> {
   const { db, name } = device
-  if (db === undefined || device.isApart || device.state === 'frozen') return
+  if (db === undefined || device.isOutside || device.state === 'frozen') return
   context.tell(`${name} calls setWitness(${isWanted})`)
   witness.votesSinceMs = Number.POSITIVE_INFINITY
   try {
