@@ -46,8 +46,8 @@ export class Device {
   readonly delays = new Map<Excuse, number>()
   /** From its `leave` until it has merged back. */
   isAway = false
-  /** From its first `join` with data of its own until one has worked. A failed one is taken back. */
-  isEntering = false
+  /** Its `join` may leave the room: it has a new link, or its user may give it up. */
+  isRejoining = false
   /** The room has moved, so its user decides no conflict of the old one. */
   awaitsLink = false
   /** A page has heard that the room has another history, and the app has yet to decide. */
@@ -59,6 +59,8 @@ export class Device {
   private readonly running = new Map<Page, Running>()
   private readonly counts = { pages: 0, stores: 0, queues: 0, absences: 0, backups: 0 }
   private aheadMs = 0
+  /** It brings data of its own to a room by link, and was not yet seen among its members. */
+  private isEntering = false
   /** The latest time that the clock has shown at an edit, and at one before the last restore. */
   private readonly editedMs = { ever: 0, beforeRestore: 0 }
   /** The drafts that were made while the clock was behind the latter, and their successors. */
@@ -104,8 +106,10 @@ export class Device {
     return this.place.type === 'apart'
   }
 
-  /** Its calls may reach its own data, and not the room. */
+  /** Its calls may reach its own data, because a join that fails is taken back. */
   get isOutside(): boolean {
+    const cluster = this.isEntering ? this.db?.cluster : undefined
+    if (cluster !== undefined && cluster.members().length > 1) this.isEntering = false
     return this.isApart || this.isEntering
   }
 
@@ -131,9 +135,9 @@ export class Device {
     return this.isMergingIntoHost && line.state === 'up' && line.shape.bytesPerMs <= 300
   }
 
-  /** The app has called `leave`, or switches to a new link, and so has ended that call itself. */
+  /** The app has ended that call itself, by a leave, a switch or a cancelled join. */
   isEndedByLeave(error: unknown): boolean {
-    return (this.isAway || this.awaitsLink) && isHarmonyError(error, 'NOT_MEMBER')
+    return (this.isAway || this.awaitsLink || this.isRejoining) && isHarmonyError(error, 'NOT_MEMBER')
   }
 
   awaitsToken(page: Page): boolean {
@@ -253,6 +257,7 @@ export class Device {
     // The copy of one member replaces that of another.
     if (place.type === 'host' && this.place.type === 'host') this.counts.stores++
     if (place.type === 'apart') this.counts.absences++
+    if (this.isApart) this.isEntering = place.type === 'link'
     this.place = place
   }
 

@@ -34,9 +34,21 @@ export function endingOf<T>(context: Context, subject: string, limits: Limits, c
   )
 }
 
-/** With the trait `impatient users`, a user gives a call up once before waiting for it. */
-export async function tryBriefly(context: Context, subject: string, call: (limits: Limits) => Promise<unknown>) {
-  if (!context.traits.includes('impatient users')) return
+/** With the trait `impatient users`, a user gives the join up once before waiting for it. */
+export async function repair(
+  context: Context,
+  device: { isRejoining: boolean },
+  subject: string,
+  join: (limits: Limits) => Promise<unknown>,
+  awaitJoin: () => Promise<unknown>,
+): Promise<void> {
+  device.isRejoining = context.traits.includes('impatient users')
+  if (device.isRejoining) await tryBriefly(context, subject, join)
+  await awaitJoin()
+  device.isRejoining = false
+}
+
+async function tryBriefly(context: Context, subject: string, call: (limits: Limits) => Promise<unknown>) {
   const random = context.cluster.world.random(`${subject} at ${context.nowMs}`)
   const timeoutMs = anyMomentMs(random)
   const limits = random.chance(0.5) ? { timeoutMs } : cancelledAt(context.sleep(timeoutMs))

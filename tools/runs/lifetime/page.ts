@@ -13,8 +13,9 @@ import { type Release, versionOf } from './releases.ts'
 /** What a page needs to know of its device. */
 export interface Surroundings {
   /** It is not in the room yet, or its user has signed out. */
-  readonly isApart: boolean
+  readonly isOutside: boolean
   readonly isAway: boolean
+  readonly isRejoining: boolean
   readonly onConflict: string | undefined
   /** Nothing that it does now can take effect. */
   readonly isCutOff: boolean
@@ -69,7 +70,7 @@ export class Page {
   get isApart(): boolean {
     // A newcomer commits to its own data until it has found its room.
     const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
-    return this.device.isApart || this.device.isAway || isLooking
+    return this.device.isOutside || this.device.isAway || isLooking
   }
 
   get waiting(): Draft[] {
@@ -205,7 +206,10 @@ export class Page {
     const isEmptied =
       context.history.discarding.has(viewer.device) &&
       !(state.type === 'open' && sharedNotes.every(id => state.view.ids.includes(id)))
-    if (isEmptied && !hasShown(one => one.viewer === viewer && typeof one.shown !== 'string')) return 'discarded data'
+    // A join that is given up after it has dropped the data leaves an empty database.
+    const keepsValues =
+      hasShown(one => one.viewer === viewer && typeof one.shown !== 'string') && !this.device.isRejoining
+    if (isEmptied && !keepsValues) return 'discarded data'
     const { health, guest } = this.db?.cluster.status() ?? {}
     if (health !== 'ok' || guest !== undefined || hasNotes(shown)) return undefined
     return hasShown(one => one.viewer.store === viewer.store && hasNotes(one.shown)) ? undefined : 'first download'

@@ -23,7 +23,7 @@ import { moveEvents, tryOldLinks } from './events/moves.ts'
 import { ownRoomEvents } from './events/own-room.ts'
 import { type Events, occupy } from './events/scene.ts'
 import { witnessEvents } from './events/witness.ts'
-import { tryBriefly } from './impatience.ts'
+import { type Limits, repair } from './impatience.ts'
 import { badItem, hasItems } from './items.ts'
 import { callLedger, insistOnCommit } from './ledger.ts'
 import { tickets } from './lookups.ts'
@@ -245,11 +245,13 @@ class Life {
       const reloads = context.plan.seed % 2 === 0 && this.survivor === undefined
       if (db === undefined || place.type !== 'link' || reloads) return device.kill()
       if (onConflict === 'merge') context.history.merging.add(device.name)
-      await tryBriefly(context, 'the join', limits => db.cluster.join(place.link, { ...limits, onConflict }))
-      await context.within(20_000, db.cluster.join({ link: place.link, onConflict })).catch(error => {
-        context.failure('call', 'the join')(error)
-        device.kill()
-      })
+      const join = (limits: Limits = {}) => db.cluster.join(place.link, { ...limits, onConflict })
+      await repair(context, device, 'the join', join, () =>
+        context.within(20_000, join()).catch(error => {
+          context.failure('call', 'the join')(error)
+          device.kill()
+        }),
+      )
     })
   }
 

@@ -3,7 +3,7 @@ import { SimulatedWitness } from '../../../platform/simulation/witness.ts'
 import type { WitnessLimits } from '../../../src/witness/server/limits.ts'
 import type { Context } from './context.ts'
 import type { Device } from './device.ts'
-import { tryBriefly } from './impatience.ts'
+import { type Limits, repair } from './impatience.ts'
 import type { Loss } from './oracle/history.ts'
 
 export class Witness {
@@ -42,8 +42,9 @@ export class Witness {
   }
 
   /** As the manual says: one device recovers, and those that do not follow by themselves join. */
-  async endConflict({ db, place, name }: Device, onConflict: 'merge' | 'discard-local'): Promise<void> {
+  async endConflict(device: Device, onConflict: 'merge' | 'discard-local'): Promise<void> {
     const { context } = this
+    const { db, place, name } = device
     if (db === undefined || place.type !== 'link') return
     const attempt = (text: string, call: Promise<unknown>) => {
       context.tell(`${name} ${text}`)
@@ -57,8 +58,8 @@ export class Witness {
     // Some users first try to go on from the data of the witness.
     if (!isLost() || isRecovered() || context.plan.seed % 4 === 0) {
       if (onConflict === 'merge') context.history.merging.add(name)
-      await tryBriefly(context, `the join of ${name}`, limits => db.cluster.join(place.link, { ...limits, onConflict }))
-      await attempt('joins', db.cluster.join({ link: place.link, onConflict }))
+      const join = (limits: Limits = {}) => db.cluster.join(place.link, { ...limits, onConflict })
+      await repair(context, device, `the join of ${name}`, join, () => attempt('joins', join()))
     }
     if (!(isLost() || hasNoVoter()) || isRecovered()) return
     this.recovered.set(place.link, loss)

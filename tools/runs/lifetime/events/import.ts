@@ -22,7 +22,9 @@ async function faultAfterImport({ context, devices }: Scene, due?: Data): Promis
     const db = devices.find(one => !one.isApart && one.db !== undefined)?.db
     if (db === undefined) continue
     const keys = ['before the import', ['~', 0], ['~', paddingKeys - 1]]
-    const found = await context.within(15_000, db.getMany(keys)).catch(context.failure('call', 'a read'))
+    // Without a quorum, a plain read of this app answers from its device, which may be behind.
+    const options = due === undefined ? {} : ({ consistency: 'linearizable' } as const)
+    const found = await context.within(15_000, db.getMany(keys, options)).catch(context.failure('call', 'a read'))
     if (found === undefined) continue
     const [former, first, last] = found.map(value => value !== undefined)
     const data: Data = former ? 'former' : 'imported'

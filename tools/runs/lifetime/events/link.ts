@@ -25,10 +25,12 @@ async function follow(scene: Scene, link: string): Promise<void> {
     device.moveTo({ type: 'link', link })
     const { db } = device
     if (db === undefined || random.chance(0.5)) return device.kill()
+    device.isRejoining = true
     await context.within(random.pick([50, 500, 40_000]), db.cluster.join(link)).catch(error => {
       context.failure('call', `the join of ${device.name}`)(error)
       device.kill()
     })
+    device.isRejoining = false
   })
 }
 

@@ -35,7 +35,6 @@ async function merge(scene: Scene): Promise<void> {
     if (device.isApart && present !== undefined && !(await succeeds(scene, 'leave', db.cluster.leave()))) return false
     device.moveTo({ type: 'link', link })
     device.onConflict = 'merge'
-    device.isEntering = true
     context.history.merging.add(device.name)
     if (present === room && attempts > 0) return true
     const ending = await attempt(scene, `the merge of ${device.name}`, mishapOf(scene, attempts), limits =>
@@ -44,7 +43,6 @@ async function merge(scene: Scene): Promise<void> {
     return ending !== undefined && 'value' in ending
   }
   await persist(scene, 'merge', attempts => occupy(scene, 'enters the room with a merge', () => step(attempts)))
-  device.isEntering = false
 }
 
 /** Resolves with whether the device has left. Its waiting edits would commit in the wrong room. */
