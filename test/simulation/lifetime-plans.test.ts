@@ -12,6 +12,7 @@ const told: Readonly<Record<string, string>> = {
   'merge-cancelled-twice.json': 'the merge of cy is cancelled',
   'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
   'reads-amid-a-replace.json': 'restores a large file',
+  'second-merge-of-a-migrated-copy.json': 'the merge of bob fails with TIMEOUT',
   'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
   'switch-cut-short.json': 'the switch of bob will meet',
   'witness-put-back-before-a-move.json': 'ada recovers',

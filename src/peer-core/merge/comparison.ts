@@ -28,6 +28,8 @@ interface ComparisonHost {
 interface Relation {
   /** Undefined: the two have no common past. */
   readonly fork: Divergence | undefined
+  /** The room's newest version. After a fork it is 0, because versions may have been used twice. */
+  readonly sureUpTo: number
   /**
    * What becomes of the device's changes since then.
    * - `repeated`: its edits overwrite, and its deletions delete (FORK8).
@@ -73,10 +75,10 @@ export class Comparison {
     const { file } = this
     for (let batch = await file.open(from); batch !== undefined; batch = await file.open(batch.next)) {
       if (batch.items[0]?.written === undefined) return batch
-      const { fork, changes } = await this.relationOf(batch.space)
+      const { fork, changes, sureUpTo } = await this.relationOf(batch.space)
       const isOld = ({ written, edited }: Item): boolean =>
         fork !== undefined && (isShared(fork, written) || (changes !== 'repeated' && isShared(fork, edited)))
-      const items = unknownTo(this.host.life.peer, batch.space, batch.items).filter(item => !isOld(item))
+      const items = unknownTo(this.host.life.peer, batch.space, batch.items, sureUpTo).filter(item => !isOld(item))
       // Also unrelated data have rows of the room, if it has moved during their merge.
       if (items.length === 0) continue
       if (changes === 'offered') return { ...batch, items: items.map(withoutProvenance) }
@@ -125,13 +127,14 @@ export class Comparison {
     if (peer !== life.peer)
       throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
     const branch = file.branches.get(keyText(space))
-    if (branch === undefined) return { fork: undefined, changes: 'repeated' }
+    if (branch === undefined) return { fork: undefined, sureUpTo: 0, changes: 'repeated' }
+    const sureUpTo = branch.isForked ? 0 : latest
     const found = divergenceOf(peer, { ...branch, isWhole: branch.isWhole && file.isSealed }, latest)
     // Data that the peer gets back keep their provenance for the next attempt.
     const isRelated = isAlone || (branch.isForked && space.length === 0) || found.shared.some(at => at > 0)
     const fork = isRelated ? found : undefined
-    if (this.needsProof && lacksCommitsOf(peer, branch, latest)) return { fork, changes: 'refused' }
-    return { fork, changes: isCopy || (!branch.isForked && !isRelated) ? 'offered' : 'repeated' }
+    if (this.needsProof && lacksCommitsOf(peer, branch, latest)) return { fork, sureUpTo, changes: 'refused' }
+    return { fork, sureUpTo, changes: isCopy || (!branch.isForked && !isRelated) ? 'offered' : 'repeated' }
   }
 }
 

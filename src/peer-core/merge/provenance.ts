@@ -89,11 +89,14 @@ export function divergenceOf(peer: Peer, { isForked, ...branch }: SpaceBranch, l
 export const lacksCommitsOf = (peer: Peer, { space, histories }: SpaceBranch, latest: number): boolean =>
   lacksEndOf(histories[0]!, replicaOf(peer, space)?.epochs ?? [], latest)
 
-/** FORK6. The present epoch proves nothing, because the row may lie beyond its last commit. */
-export function unknownTo(peer: Peer, space: Uint8Array, items: readonly Item[]): readonly Item[] {
+/**
+ * FORK6. A migration or a merge since the last edit of a row does not make it new.
+ * @param sureUpTo The present epoch proves nothing beyond this version.
+ */
+export function unknownTo(peer: Peer, space: Uint8Array, items: readonly Item[], sureUpTo: number): readonly Item[] {
   const replica = replicaOf(peer, space)
   const endedBefore = replica?.epochs.at(-1)?.first ?? 0
   const isKnown = ({ at, epoch }: Provenance): boolean =>
-    epoch !== '' && at < endedBefore && epoch === epochIdAt(replica, at)
-  return items.filter(({ written }) => written === undefined || !isKnown(written))
+    epoch !== '' && (at < endedBefore || at <= sureUpTo) && epoch === epochIdAt(replica, at)
+  return items.filter(({ written, edited }) => ![written, edited].some(commit => commit && isKnown(commit)))
 }
