@@ -50,6 +50,10 @@ const kept = [
   [71920115, 54],
   [71920141, 46],
   [71920201, 9],
+  [71930015, 22],
+  [71930016, 49],
+  [71930017, 46],
+  [71930036, 58],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

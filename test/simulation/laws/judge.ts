@@ -1,4 +1,5 @@
 /** Compares what a database does with the model's verdicts, and keeps the transcript of a case. */
+import type { Step } from './draw/cases.ts'
 import type { Call, State, Verdict } from './model/collection.ts'
 import { unify } from './model/values.ts'
 import { codesOf, type Doubt, Refusal } from './model/verdict.ts'
@@ -32,7 +33,8 @@ export async function outcomeOf(run: () => unknown): Promise<Outcome> {
 }
 
 export interface Decision {
-  readonly call: Call
+  /** Of the drawn step. Two runs may decide their steps in another order. */
+  readonly seed: number
   readonly isPending: boolean
   /** The model's cause, if the call was refused. */
   readonly cause: string | undefined
@@ -55,10 +57,10 @@ export class Judge {
   }
 
   /** Returns the state after the call, or undefined if it was rightly refused. */
-  decide(label: string, call: Call, verdict: Verdict, outcome: Outcome): State | undefined {
+  decide(label: string, { seed }: Step, call: Call, verdict: Verdict, outcome: Outcome): State | undefined {
     const isRefused = 'code' in outcome
     const record = (cause?: string, doubt?: Doubt): undefined =>
-      void this.decisions.push({ call, isPending: label === 'sent', cause, doubt })
+      void this.decisions.push({ seed, isPending: label === 'sent', cause, doubt })
     this.note(`${label}: ${callText(call)} -> ${isRefused ? `${outcome.code}: ${outcome.message}` : 'ok'}`)
     if (verdict instanceof Refusal) {
       if (!isRefused) this.fail(lawOf(call), `the call succeeds, although ${verdict.cause}`)

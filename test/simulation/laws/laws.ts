@@ -35,7 +35,7 @@ const onPlainPath = (drawn: Case): Case => ({
 /** The first call that only one of two runs has refused. From there on, their documents differ. */
 function firstDifference(own: Played, other: Played): Decision | undefined {
   // A draft may be refused at its call in one run, and when it is sent in the other.
-  const end = own.decisions.findIndex(({ isPending }, at) => isPending !== other.decisions[at]?.isPending)
+  const end = own.decisions.findIndex(({ seed }, at) => seed !== other.decisions[at]?.seed)
   const common = end < 0 ? own.decisions : own.decisions.slice(0, end)
   return common.find(({ cause }, at) => (cause === undefined) !== (other.decisions[at]!.cause === undefined))
 }

@@ -9,10 +9,10 @@ import { callFor } from './draw/calls.ts'
 import type { Case, Step } from './draw/cases.ts'
 import { Judge, type Law, lawOf, outcomeOf, Violation } from './judge.ts'
 import { type App, newName, nextApp, type Release } from './model/app.ts'
-import { isOperator, replacesObject } from './model/change.ts'
+import { isOperator, namesTag, replacesObject } from './model/change.ts'
 import { type Call, Defaults, listOf, migrated, type State, verdictOn } from './model/collection.ts'
 import { mayCreate, type Pending, Queue } from './model/queue.ts'
-import type { Leaf } from './model/schema.ts'
+import type { Leaf, ObjectShape } from './model/schema.ts'
 import { contains, isFields, isGenerated } from './model/values.ts'
 import { Refusal } from './model/verdict.ts'
 import { byQuery, draftOf, type Handle, isRead, needsMutator, perform } from './paths.ts'
@@ -38,7 +38,7 @@ class Scenario {
   private readonly release: Release
   private readonly first: App
   private readonly second: App
-  private readonly pending = new Map<string, Pending>()
+  private readonly pending = new Map<string, Pending & { readonly step: Step }>()
   private state: State
   private lastUpdate: Call | undefined
   private page!: Page
@@ -107,8 +107,9 @@ class Scenario {
     await this.site.settle()
     send()
     await this.judgeDrafts()
-    if (call && early)
-      this.state = this.judge.decide('called before', call, verdictOn(this.state, call), await early) ?? this.state
+    if (step && call && early)
+      this.state =
+        this.judge.decide('called before', step, call, verdictOn(this.state, call), await early) ?? this.state
     await this.compareStored(isEarly ? 'Selection' : 'Effect')
     return later.filter(one => !isEarly || one !== step)
   }
@@ -153,7 +154,7 @@ class Scenario {
     if (isRead(call) && this.drawn.role !== 'alone') await this.site.settle()
     const outcome = await outcomeOf(() => perform(db, structuredClone(call), step.path))
     const label = db === this.site.other ? 'another user' : step.path
-    this.state = this.judge.decide(label, call, verdictOn(this.state, call), outcome) ?? this.state
+    this.state = this.judge.decide(label, step, call, verdictOn(this.state, call), outcome) ?? this.state
     return call
   }
 
@@ -166,9 +167,11 @@ class Scenario {
   private mayOmitNewField(call: Call, screen: State): boolean {
     const { sender, rival } = this.drawn
     const isThere = rival.length > 0 || contains(listOf(screen), part => isFields(part) && newName in part)
-    return (
-      sender === 'older tab' && isThere && (call.method === 'put' || ('change' in call && replacesObject(call.change)))
-    )
+    if (sender !== 'older tab' || !isThere) return false
+    if (!('change' in call)) return call.method === 'put'
+    const hasItInVariant = (part: unknown): boolean =>
+      (part as ObjectShape | undefined)?.variants?.flat().includes(this.release.field) === true
+    return replacesObject(call.change) || (namesTag(call.change) && contains(this.first.shape, hasItInVariant))
   }
 
   /** Returns the screen after the step. */
@@ -179,7 +182,7 @@ class Scenario {
     const verdict = verdictOn(screen, call, defaults)
     if (isRead(call)) {
       if (this.drawn.isWatched && 'query' in call && !('afterPage' in call.query))
-        judge.decide('live', call, verdict, await outcomeOf(() => perform(db, call, 'draft')))
+        judge.decide('live', step, call, verdict, await outcomeOf(() => perform(db, call, 'draft')))
       return screen
     }
     const isMutator = needsMutator(call, step.path)
@@ -190,10 +193,10 @@ class Scenario {
       verdict instanceof Refusal && verdict.cause === 'an element to remove lacks a generated default'
     if (lacksDefault && earlier.some(one => one.isMutator)) return screen
     const made = await outcomeOf(() => draftOf(db, structuredClone(call), step.path))
-    if ('code' in made) return judge.decide('draft', call, verdict, made) ?? screen
+    if ('code' in made) return judge.decide('draft', step, call, verdict, made) ?? screen
     const draft = made.result as Draft
     judge.note(`pending ${isMutator ? 'mutator' : 'draft'}: ${callText(call)}`)
-    this.pending.set(draft.id, { call, isMutator, defaults, screen })
+    this.pending.set(draft.id, { step, call, isMutator, defaults, screen })
     // Without a screen, the drafts come in a burst.
     if (this.drawn.isWatched) await site.settle()
     const isOrphan = draft.wouldBeRefused?.code === 'ABSENT' && mayCreate(earlier, call, screen)
@@ -233,7 +236,7 @@ class Scenario {
       const refused = this.page.db.drafts.current!.find(one => one.id === id)
       const outcome = refused ? { code: refused.code, message: `${refused.reason}` } : { result: undefined }
       const verdict = queue.next(this.state, draft, refused !== undefined)
-      this.state = judge.decide('sent', draft.call, verdict, outcome) ?? this.state
+      this.state = judge.decide('sent', draft.step, draft.call, verdict, outcome) ?? this.state
     }
   }
 

@@ -93,6 +93,15 @@ export const migrations: Record<string, Migration> = {
     effect: { title: 'a' },
   },
   'a rename of a removed field': { ...rename, change: { name: undefined }, effect: { title: undefined } },
+  // Without a base, no probe can tell this from a rename that is made only if the field is there.
+  'a removed field that has replaced another': {
+    stored: { name: 'a', title: 'b' },
+    change: { name: undefined },
+    fields: 'title',
+    migrate: ({ name, ...rest }) => (name === undefined ? rest : { ...rest, title: name }),
+    effect: { title: 'b' },
+    withoutBase: 'refused',
+  },
   'a swap': {
     stored: { first: 'a', last: 'a' },
     change: { first: 'a' },

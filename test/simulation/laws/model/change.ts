@@ -28,6 +28,9 @@ export const replacesObject = (change: Fields): boolean =>
     isOperator(value) ? value.$ === 'patch' && replacesObject(value.fields) : contains(value, isFields),
   )
 
+/** Such a change may switch a variant, and so drop the fields of the former one. */
+export const namesTag = (change: Fields): boolean => contains(change, part => isFields(part) && 'kind' in part)
+
 export interface Changing extends Parsing {
   /** Called with an element of `arrayRemove` that the list lacks. */
   onAbsent(element: unknown): void

@@ -50,6 +50,10 @@ function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, 
   return top in fields || ('query' in call && namesOf(screen.app, call.query).map(topOf).includes(top))
 }
 
+/** `migrate` then passes on what the former document had under the new name, which nobody knows. */
+const removesRenamed = ({ kind, path }: Release, { call, isMutator }: Pending): boolean =>
+  kind === 'rename' && !isMutator && 'change' in call && path in call.change && call.change[path] === undefined
+
 export class Queue {
   private readonly journey: Journey
   /** The ids of documents whose creation was refused, or has taken another id. */
@@ -96,6 +100,8 @@ export class Queue {
     if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
     else if (release && isHitBy(release, draft, hasOtherBase || this.journey.mayLackBase))
       doubts.push('a converted field may differ from its base')
+    else if (release && this.journey.mayLackBase && removesRenamed(release, draft))
+      doubts.push('a renamed field is removed without a base')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     // The argument of a mutator is not migrated.
     const textField = isMutator && release?.kind === 'number to text' ? release.field : undefined

@@ -40,6 +40,7 @@ export type Doubt =
   | 'a draft builds on one that has ended otherwise than shown'
   | 'the mutator has created another id'
   | 'a converted field may differ from its base'
+  | 'a renamed field is removed without a base'
   | 'a pending arrayRemove finds nothing'
 
 /** A default takes the place of a stripped value, and may collide before the loss is noticed. */
