@@ -14,13 +14,14 @@ import {
   fieldOf,
   isRecord,
   isSame,
+  type Path,
   valueAt,
   withoutFieldAt,
   withoutUndefined,
 } from '../format/values.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { fieldsOf } from '../schema/field-tree.ts'
+import { fieldsOf, placeOf } from '../schema/field-tree.ts'
 import { applied, mapChange } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
@@ -208,36 +209,61 @@ interface Sides {
   /** `after` with the values that one run has drawn. */
   readonly result: unknown
   readonly current: unknown
+  /** Of a put: the results for other values. A part that differs in one follows from the put. */
+  readonly probed?: readonly unknown[] | undefined
+  /** Of a put: whether only this schema declares a field. Its place starts from this one. */
+  readonly isNewer?: ((place: Place) => boolean) | undefined
 }
 
 /** Applies what differs between `before` and `after`. List elements keep their drawn values. */
-function merged({ before, after, result, current }: Sides, isForced = false): unknown {
-  if (!isForced && isSame(before, after)) return current
+function merged(sides: Sides, isForced = false): unknown {
+  const { before, after, result, current, probed, isNewer } = sides
+  if (!isForced && [before, ...(probed ?? [])].every(one => isSame(one, after))) return current
   if (isArray(before) && isArray(after) && isArray(current)) {
     const [from, to] = [before, after].map(
       list => mapLeaves(list, leaf => (leaf === drawn ? undefined : leaf)) as unknown[],
     )
     const stored = matches(before, current) ? [...current.keys()] : partnersOf(from!, current)
     return partnersOf(to!, from!).map((j, i) => {
-      const sides = { before: before[j], after: after[i], result: fieldOf(result, i), current: current[stored[j]!] }
-      return sides.current === undefined ? sides.result : merged(sides)
+      const element = { ...sidesAt(sides, [i]), before: before[j], current: current[stored[j]!] }
+      return element.current === undefined ? element.result : merged(element)
     })
   }
   if (!isRecord(before) || !isRecord(after) || !isRecord(current))
     return after === drawn && before === drawn ? (current ?? result) : result
-  const fields = Object.keys({ ...current, ...before, ...after }).map(name => [
-    name,
-    merged(sidesAt({ before, after, result, current }, [name])),
-  ])
+  // No probe can name the entries that another writer has added to a map.
+  const isAdded = (name: string): boolean => !Object.hasOwn(after, name) && isNewer?.([name]) === false
+  const names = Object.keys({ ...current, ...before, ...after })
+  const fields = names.map(name => [name, merged(sidesAt(sides, [name]), isAdded(name))])
   return withoutUndefined(Object.fromEntries(fields))
 }
 
-const sidesAt = ({ before, after, result, current }: Sides, place: Place): Sides => ({
+const sidesAt = ({ before, after, result, current, probed, isNewer }: Sides, place: Path): Sides => ({
   before: valueAt(before, place),
   after: valueAt(after, place),
   result: valueAt(result, place),
   current: valueAt(current, place),
+  probed: probed?.map(one => valueAt(one, place)),
+  isNewer: isNewer && (inner => isNewer([...placeOf(place), ...inner])),
 })
+
+/** Changes each part, also an empty list or map. */
+function variedParts(value: unknown): unknown {
+  if (isArray(value) && value.length > 0) return value.map(variedParts)
+  if (!isRecord(value) || Object.keys(value).length === 0) return varied(value)
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, variedParts(part)]))
+}
+
+/** A list is one place of a route. These results tell which parts of its elements a field gives. */
+async function resultsFor({ probes, old, after }: Merging, name: string): Promise<unknown[]> {
+  const value = after.input[name]
+  const run = (other: unknown) => probes.run({ ...after.input, [name]: other })
+  // If `migrate` fails here, all parts count as given.
+  const results = [await run(variedParts(value))]
+  const texts = probes.literals.map(text => mapLeaves(value, leaf => (typeof leaf === 'string' ? text : leaf)))
+  for (const other of [filled(value, [name], old.author), ...texts]) results.push((await run(other)) ?? after.steady)
+  return results
+}
 
 /** Like `withValueAt`, but creates the objects on the way. */
 function withPlace(whole: unknown, [step, ...rest]: Place, value: unknown): unknown {
@@ -254,15 +280,19 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
   let document = before === undefined ? current : merged(sides)
   if (isGuarded(merging)) await assertUncontested(merging, before!, routes)
   const own = namesIn(declaredNames(probes.definition, result, () => [result, current]))
+  const declares = (names: NamesAt, place: Place): boolean => names(place.slice(0, -1))?.has(place.at(-1)) === true
+  const isNewer = (place: Place): boolean => declares(own, place) && !declares(old.author, place)
   for (const { name, copies, derived } of routes) {
+    const putsList = old.write === 'put' && derived.some(place => isArray(valueAt(before?.steady, place)))
+    const forced = putsList ? { ...sides, probed: await resultsFor(merging, name), isNewer } : sides
     for (const place of isGuarded(merging) ? [] : derived) {
-      document = withPlace(document, place, merged(sidesAt(sides, place), true))
+      document = withPlace(document, place, merged(sidesAt(forced, place), true))
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)
       if (parent.length === 0 || !isRecord(change[name])) continue
       for (const entry of Object.keys(valueAt(current, parent) ?? {})) {
-        const isNewer = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
-        if (!isNewer && valueAt(result, [...parent, entry]) === undefined)
+        const isKept = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
+        if (!isKept && valueAt(result, [...parent, entry]) === undefined)
           document = withPlace(document, [...parent, entry], undefined)
       }
     }

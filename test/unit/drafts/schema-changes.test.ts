@@ -70,6 +70,33 @@ describe.each(Object.entries(migrations))('D11 %s', (_, migration) => {
 const joined = releasesOf(migrations['a join']!)
 const ab = { first: 'A', last: 'B' }
 
+const item = { text: 'a', sizes: [], map: {} }
+
+test.each([
+  ['a kept field', { text: 'b' }, {}],
+  ['a renamed field', { renamed: [1] }, {}],
+  ['a field that the put lacks', { note: 'x' }, {}],
+  ['a renamed field that the put lacks', { label: 'x' }, {}],
+  ['an entry of a map', { map: { k: 1 } }, {}],
+  ['no field of the new version', { text: 'b', added: 'x', tags: ['x'] }, { added: 'x', tags: ['x'] }],
+])('D11 in the elements of a converted list, a put replaces %s', async (_, edit, kept) => {
+  const [optional, numbers] = [z.string().optional(), z.array(z.number())]
+  const common = { text: z.string(), note: optional, map: z.record(z.string(), z.number()) }
+  const schemaOf = (shape: z.ZodRawShape) =>
+    z.object({ id: z.string(), items: z.array(z.object(common).extend(shape)) })
+  const migrate = ({ id, items }: { id: string; items: Row[] }) => ({
+    id,
+    items: items.map(({ sizes, title, ...rest }) => ({ ...rest, renamed: sizes, label: title, tags: [] })),
+  })
+  const first = rowsWith(schemaOf({ sizes: numbers, title: optional }))
+  const next = schemaOf({ renamed: numbers, label: optional, added: optional, tags: z.array(z.string()) })
+  const { rows, upgrade } = await deviceWith([first, rowsWith(next, { version: 2, migrate })], { items: [item] })
+  rows.put({ id: 'a', items: [item] } as never)
+  const migrated = { text: 'a', renamed: [], map: {}, tags: [] }
+  const { row, refused } = await upgrade({ items: [{ ...migrated, ...edit }] })
+  expect({ row, refused }).toEqual({ row: { id: 'a', items: [{ ...migrated, ...kept }] }, refused: [] })
+})
+
 test.each([{ old: 'x' }, {}])('D11 an object replaces its renamed parts, on the base %j', async part => {
   const schemaOf = (shape: z.ZodRawShape) => z.object({ id: z.string(), part: z.object(shape).partial() })
   const migrate = ({ id, part: { old, ...rest } }: { id: string; part: Row }) => ({
