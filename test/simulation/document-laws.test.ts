@@ -54,6 +54,8 @@ const kept = [
   [71930016, 49],
   [71930017, 46],
   [71930036, 58],
+  [71930142, 13],
+  [71930143, 21],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

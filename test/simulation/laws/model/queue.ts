@@ -3,7 +3,7 @@ import type { Release } from './app.ts'
 import { isOperator } from './change.ts'
 import { type Call, Defaults, nextId, type State, type Verdict, verdictOn } from './collection.ts'
 import { namesOf } from './query.ts'
-import { contains, isFields, isGenerated } from './values.ts'
+import { contains, isFields, isGenerated, Unknown } from './values.ts'
 import { codesOf, type Doubt, Refusal } from './verdict.ts'
 
 export interface Pending {
@@ -97,8 +97,11 @@ export class Queue {
       doubts.push('a draft builds on one that has ended otherwise than shown')
     if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
       doubts.unshift('a mutator passes a field under its former name')
+    // The base has the defaults that a screen has shown, and a mutator may have stored others.
+    const shownField = screen.documents.get(idOf(call, screen) as string)?.[release?.path.split('.')[0] ?? '']
+    const hasOtherDefaults = this.hasGenerated && regenerates && contains(shownField, part => part instanceof Unknown)
     if (release && isHitBy(release, draft, false)) doubts.push('a draft names a field that the release changes')
-    else if (release && isHitBy(release, draft, hasOtherBase || this.journey.mayLackBase))
+    else if (release && isHitBy(release, draft, hasOtherBase || hasOtherDefaults || this.journey.mayLackBase))
       doubts.push('a converted field may differ from its base')
     else if (release && this.journey.mayLackBase && removesRenamed(release, draft))
       doubts.push('a renamed field is removed without a base')
