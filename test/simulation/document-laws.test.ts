@@ -56,6 +56,7 @@ const kept = [
   [71930036, 58],
   [71930142, 13],
   [71930143, 21],
+  [71930179, 44],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

@@ -74,9 +74,8 @@ export function targetOf(
       const made = (await differing(base)) && (await differing(await asStored(definition, base, committed)))
       if (made === undefined || write === 'put' || (await carriedOut(probed(definition, base))).made) return made
       // An earlier draft will be refused. What it has made invalid is not reset to a default.
-      return Object.fromEntries(
-        Object.keys(made).map(one => [one, fields[one] === undefined ? (base[one] ?? made[one]) : made[one]]),
-      )
+      const isLeft = (one: string): boolean => fields[one] === undefined && base[one] !== undefined
+      return Object.fromEntries(Object.keys(made).map(one => [one, isLeft(one) ? base[one] : made[one]]))
     },
     after(base, made) {
       if (write === 'insert') return base ?? fields

@@ -70,6 +70,18 @@ describe.each(Object.entries(migrations))('D11 %s', (_, migration) => {
 const joined = releasesOf(migrations['a join']!)
 const ab = { first: 'A', last: 'B' }
 
+test('D11 `undefined` leaves a field with a default alone after a refused `null`', async () => {
+  const variant = (kind: string) => z.object({ id: z.string(), kind: z.literal(kind), size: z.number().default(1) })
+  // Without its tag, the call cannot check the change.
+  const schema = z.discriminatedUnion('kind', [variant('box'), variant('dot')])
+  const releases = [rowsWith(schema), rowsWith(schema, { version: 2, migrate: (old: Old) => old })] as const
+  const { rows, upgrade } = await deviceWith(releases, { kind: 'box', size: 5 })
+  rows.update('a', { size: null } as Row)
+  await rows.update('a', { size: undefined } as Row).kept
+  const { row, refused } = await upgrade()
+  expect([row, refused.length]).toEqual([{ id: 'a', kind: 'box', size: 5 }, 1])
+})
+
 const item = { text: 'a', sizes: [], map: {} }
 
 test.each([
