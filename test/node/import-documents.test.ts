@@ -1,7 +1,7 @@
 /** `harmonydb import --collection`: each row is stored as meant, or reported with its line. */
 import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { generateSecret } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
@@ -35,7 +35,7 @@ async function imported(content: string | Buffer, ...args: string[]) {
     .filter(Boolean)
     .map(line => JSON.parse(line).document)
   const reports = Object.fromEntries([...err.matchAll(/^line (\d+): (.*)/gm)].map(([, line, text]) => [line, text]))
-  return { status, stored, reports }
+  return Object.defineProperty({ status, stored, reports, err }, 'err', { enumerable: false })
 }
 
 const has = (text: string) => expect.stringContaining(text)
@@ -96,6 +96,84 @@ test('a schema neither coerces a cell to another meaning, nor drops it unnoticed
   expect((await imported(text, ...rules, '--type', 'other=skip')).stored).toHaveLength(2)
 })
 
+/** The field `v` at the top of JSON, in a list within it, and in a list within a cell of CSV. */
+const depths = {
+  top: { shape: (v: string) => `v: ${v}`, name: 'v', wrap: (fields: object) => fields },
+  nested: {
+    shape: (v: string) => `a: z.object({ b: z.array(z.object({ v: ${v} })) })`,
+    name: 'a.b.v',
+    wrap: (fields: object) => ({ a: { b: [fields, fields] } }),
+  },
+}
+const refused = (cause: string) => ({ cause })
+
+describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth => {
+  const { shape, name, wrap } = depths[depth === 'top' ? 'top' : 'nested']
+  test.each<[string, unknown, object, string?]>([
+    ['z.number().optional()', null, {}],
+    ['z.number().nullish()', null, { v: null }],
+    ['z.number().default(7)', null, { v: 7 }],
+    ['z.number()', null, refused('null')],
+    ['z.coerce.date().optional()', null, {}],
+    ['z.coerce.number().default(7)', null, { v: 7 }],
+    ['z.coerce.boolean().optional()', null, {}],
+    ['z.coerce.number().nullable()', null, { v: null }],
+    ['z.coerce.number()', null, refused('missing value')],
+    ['z.coerce.string()', null, refused('missing value')],
+    ['z.array(z.coerce.number())', [1, null], refused('missing value')],
+    ['z.number().nullable().transform(n => n ?? 0)', null, { v: 0 }],
+    ['z.coerce.number().optional()', '', {}],
+    ['z.string().optional()', '', { v: '' }],
+    ['z.coerce.boolean()', 'false', { v: false }],
+    ['z.coerce.number()', '2.125', { v: 2.125 }],
+    ['z.coerce.number()', '9007199254740993', refused('lose digits')],
+    ['z.coerce.date()', '01/02/2026', refused('--dates')],
+    ['z.coerce.date()', Date.parse(day.$date), { v: day }],
+    ['z.array(z.date())', ['1 Feb 2026'], { v: [day] }],
+    ['z.bigint()', 5, { v: { $bigint: '5' } }],
+    ['z.number()', '12.50', { v: 12.5 }],
+    ['z.union([z.number(), z.string()])', '5', { v: '5' }],
+    ["z.preprocess(v => (v === 'one' ? 1 : v), z.number())", 'one', { v: 1 }],
+    ['z.object({})', { extra: 1 }, refused('v.extra=skip')],
+    ['z.object({ x: z.any() }).transform(({ x }) => ({ y: x }))', { x: 1 }, { v: { y: 1 } }],
+    ['z.any()', { x: [null, '', '2026-02-01'] }, { v: { x: [null, '', '2026-02-01'] } }],
+    ['z.any()', '12.50', { v: 12.5 }, 'number'],
+    ['z.any()', ['1', '2'], { v: [1, 2] }, 'number'],
+    ['z.any()', 'abc', refused('is no number'), 'number'],
+    ['z.any()', ['[1]', 'null', ''], { v: ['[1]', 'null', ''] }, 'json'],
+    ['z.coerce.string()', { x: 1 }, refused('is no string')],
+    ['z.any().transform(v => JSON.stringify(v))', [1], { v: '[1]' }],
+    ['z.any()', 1067, { v: '1067' }, 'string'],
+    ['z.any().optional()', 1, {}, 'skip'],
+  ])('%s with %j', async (schema, v, expected, type) => {
+    const row: { id: string; a?: object } = { id: 'a', ...wrap({ v }) }
+    const text = depth === 'cell' ? `id,a\na,"${JSON.stringify(row.a).replaceAll('"', '""')}"` : JSON.stringify(row)
+    const flags = type === undefined ? [] : ['--type', `${name}=${type}`]
+    const { stored, err } = await imported(text, ...withRules(`id: z.string(), ${shape(schema)}`), ...flags)
+    if ('cause' in expected) expect([stored, err]).toEqual([[], has(`${expected.cause}`)])
+    else expect(stored, err).toEqual([{ id: 'a', ...wrap(expected) }])
+  })
+})
+
+test('without a schema, JSON keeps its types, except for the dates of stored documents', async () => {
+  await imported(JSON.stringify({ id: 1, n: 1, a: [{ at: day }] }), '--key', 'id')
+  const { stored, err } = await imported('{"id":1,"n":"5","a":[{"at":"2026-02-01"}],"b":null}', '--type', 'x=date')
+  expect(stored).toEqual([{ id: 1, n: '5', a: [{ at: day }], b: null }])
+  expect(err).toMatch(/--type "n=number" would convert.*--type "x=date" had no effect/s)
+})
+
+test('--typed keeps article numbers, and a last row of sums gets a note', async () => {
+  const text = 'id,part,n\na,12E3,1e3\nb,77,0.5\nTotal,,1000.5\n'
+  const { stored, reports, err } = await imported(text, ...withoutRules)
+  expect(stored.slice(1)).toEqual([
+    { id: 'a', part: '12E3', n: 1000 },
+    { id: 'b', part: '77', n: 0.5 },
+  ])
+  expect([reports, err]).toEqual([{ 4: has('"Total"') }, has('part=number')])
+  await runHere(['import', folder.in('input'), '--format', 'csv', '--dir', folder.in('keys'), ...withoutRules])
+  expect((await runHere(['get', 'a', '--dir', folder.in('keys')])).out).toContain('"part":"12E3","n":1000')
+})
+
 test('an id that a spreadsheet has rounded is reported', async () => {
   const expected = { status: 1, stored: [{ id: 'a' }], reports: { 2: has('rounded') } }
   expect(await imported('id\n1.23457E+12\na', '--key', 'id')).toEqual(expected)
@@ -151,6 +229,13 @@ test.each([
   ['2026-02-01 10:00:00.5+05:30', {}, '2026-02-01T04:30:00.500Z'],
   ['2/1/2026 12:05 AM', { dates: 'mdy', zone: 'utc' }, '2026-02-01T00:05'],
   ['13/02/2026', {}, '2026-02-13'],
+  ['4 Mar 1990', { dates: 'mdy' }, '1990-03-04'],
+  ['March 4th, 1990', {}, '1990-03-04'],
+  ['04-SEP-1990', {}, '1990-09-04'],
+  ['Sun, 04 Mar 1990 10:00:00 GMT', {}, '1990-03-04T10:00'],
+  ['Sun Mar 04 1990 10:00:00 GMT+0100 (CET)', {}, '1990-03-04T09:00'],
+  ['4-Mar-90', {}, 'four digits'],
+  ['31 Feb 1990', {}, 'no valid date'],
   ['2026-02-01 10:00', { zone: 'local' }, new Date(2026, 1, 1, 10).toISOString()],
   ['2026-02-01 10:00', {}, '--zone'],
   ['2026-02-30', {}, 'no valid date'],

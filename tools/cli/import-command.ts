@@ -59,6 +59,7 @@ export async function importFile(file: string, options: ImportOptions, output: O
   const source = await openSource(file)
   const { collection, rules, keyFields, prefix } = options
   if (collection !== undefined && prefix.length > 0) throw usage('--prefix is for keys, not for documents')
+  if (collection === undefined && options.type?.size) output.note('--type has no effect without --collection')
   const mayCreate = collection === undefined || rules !== undefined || keyFields.length > 0
   await withTarget(options, mayCreate ? 'create' : 'existing', output, async (db, target) => {
     if (collection === undefined) return new Import(db, file, source, options, output).run()
@@ -141,6 +142,7 @@ class Import {
     this.release(false)
     const { imported, replaced, problems } = this
     this.progress.end()
+    if (imported > 0) this.destination?.end()
     const summary = { imported, replaced, skipped: problems, seconds: Number(this.progress.seconds.toFixed(3)) }
     if (this.options.json) await this.output.line(JSON.stringify(summary))
     else this.output.note(`imported ${imported} in ${summary.seconds} s (${this.progress.rate(imported)}/s)`)

@@ -30,7 +30,7 @@ export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption
   readonly collection?: string | undefined
   readonly rules?: string | undefined
   readonly ifAbsent?: boolean | undefined
-  /** By the name of a column. */
+  /** By the name of a column, or of a field with dots. */
   readonly type?: ReadonlyMap<string, FieldType | 'skip'> | undefined
 }
 
@@ -47,7 +47,9 @@ export interface Destination {
   /** The field with the id. */
   readonly key: string
   ofTable(columns: readonly TableColumn[]): Result<RowReader>
-  ofJson(value: unknown): Promise<Result<ImportedRecord>>
+  ofJson(value: unknown, line: number): Promise<Result<ImportedRecord>>
+  /** Called after the last row. */
+  end(): void
   /** Stores all documents, or none. */
   write(documents: readonly unknown[], options: WriteOptions): Promise<unknown>
 }

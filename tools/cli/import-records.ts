@@ -17,6 +17,7 @@ import type { Destination, ImportedRecord, Input, Note, RecordOptions } from './
 import { documentsOf } from './json-documents.ts'
 import type { Line } from './lines.ts'
 import { asUtf8, textBytesMax, withHead } from './text-input.ts'
+import { type LastRow, noteTotal } from './total-row.ts'
 
 const plainRecords: RecordOptions = { format: 'auto', keyFields: [], prefix: [], typed: false, quotes: 'auto' }
 /** `scan --json` prints the version, which a new entry cannot have. */
@@ -39,7 +40,7 @@ export async function* recordsOf(
     return yield* inputsOfTable(all, again && (() => asUtf8(again(), options.encoding)), options, note, destination)
   }
   const text = head.includes('\r') && !head.includes('\n') ? withLineFeeds(all) : all
-  if (destination !== undefined) return yield* documentsFor(destination, text)
+  if (destination !== undefined) return yield* documentsFor(destination, text, note)
   const others = new Set<string>()
   for await (const line of documentsOf(text, textBytesMax)) {
     // Lines that a backup as text has beside its entries.
@@ -79,14 +80,25 @@ async function* withLineFeeds(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
 /** Some files separate their lines by commas, and some end in Ctrl-Z. */
 const trimmed = (line: string): string => line.split('\u001a', 1)[0]!.trim().replace(/,$/, '')
 
-async function* documentsFor(destination: Destination, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Input> {
+async function* documentsFor(
+  destination: Destination,
+  chunks: AsyncIterable<Uint8Array>,
+  note: Note,
+): AsyncGenerator<Input> {
+  let last: LastRow | undefined
   for await (const line of documentsOf(chunks, textBytesMax)) {
     const text = 'text' in line ? trimmed(line.text) : ''
     if ('text' in line && text === '') continue
     const json = 'text' in line ? parseJson(text) : invalidValue(line.problem)
     const value = json.ok ? valueFromJson(json.value) : json
-    yield { number: line.number, bytes: text.length, record: value.ok ? destination.ofJson(value.value) : value }
+    yield {
+      number: line.number,
+      bytes: text.length,
+      record: value.ok ? destination.ofJson(value.value, line.number) : value,
+    }
+    last = { number: line.number, cells: value.ok ? Object.values(value.value ?? {}) : [] }
   }
+  noteTotal(last, note)
 }
 
 function ofDocument(line: Line, options: RecordOptions, onOther: (name: string) => void): Input | undefined {

@@ -191,7 +191,7 @@ export function createProgram(
     .option('--encoding <name>', 'of a file that is neither UTF-8 nor UTF-16, such as windows-1252', encoding)
     .option(
       '--type <column=type>',
-      `with --collection: ${fieldTypes.join(', ')}, or skip; repeat it for each column. Otherwise the schema or the stored documents give the type`,
+      `with --collection: ${fieldTypes.join(', ')}, or skip; repeat it for each column, or for a field such as address.zip. Otherwise the schema or the stored documents give the type`,
       columnTypes,
     )
     .addOption(new Option('--dates <order>', 'with --collection: the order in 01/02/2026').choices(['dmy', 'mdy']))

@@ -12,7 +12,7 @@ type Schema = CollectionDefinition['schema']
 
 export interface Candidate {
   readonly input: Fields
-  /** This field gets a value that no type accepts, which shows whether the schema looks at it. */
+  /** From the command of 0.5: this field gets a value that no type accepts. */
   readonly probed?: string
 }
 

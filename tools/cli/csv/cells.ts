@@ -5,7 +5,7 @@
  */
 import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import type { Census } from './census.ts'
+import { type Census, isCode, isLetterCode } from './census.ts'
 import { type DecimalMark, hasUnit, isAmbiguous, numberWith, plain } from './notation.ts'
 
 /** How the numbers of a column are read, and on what grounds. */
@@ -55,6 +55,7 @@ export class ColumnReader {
   private readonly name: string
   private readonly numbers: Numbers
   readonly hasNumbers: boolean
+  private readonly hasLetterCodes: boolean
   private readonly note: (line: number, text: string) => void
   private readonly noted = new Set<string>()
 
@@ -63,8 +64,14 @@ export class ColumnReader {
     this.name = JSON.stringify(name)
     this.numbers = numbers
     this.note = note
+    this.hasLetterCodes = census.hasLetterCodes
     const count = census.with[numbers.mark ?? 'point']
     this.hasNumbers = count > 0 && 2 * count >= census.filled
+  }
+
+  /** Whether a number would lose how this cell is written. */
+  isCode(text: string): boolean {
+    return isCode(text) || (this.hasLetterCodes && isLetterCode(text))
   }
 
   /** Undefined if the cell has no number, in any notation. */
@@ -119,6 +126,14 @@ export class ColumnReader {
 
   /** What is no number, boolean or JSON stays text. */
   typed(text: string, line: number): Result<unknown> {
+    if (this.hasLetterCodes && isLetterCode(text)) {
+      this.once(
+        line,
+        'code',
+        `${text.trim()} in ${this.name} is stored as text; a number needs the sign of its exponent`,
+      )
+      return { ok: true, value: text }
+    }
     const number = this.number(text, line)
     if (number !== undefined) return number
     if (/^\s*(?:true|false)\s*$/i.test(text)) return parseValue(text.trim().toLowerCase())

@@ -7,6 +7,8 @@ export const isJson = (text: string): boolean => /^\s*[[{]/.test(text)
 export const isNull = (text: string): boolean => /^\s*(?:null|NULL|\\N)\s*$/.test(text)
 /** A postal code or a telephone number, whose beginning a number would lose. */
 export const isCode = (text: string): boolean => /^(?:0\d[\d\s]*|\+[\d\s]{7,})$/.test(plain(text))
+/** An article number such as 12E3. Programs print an exponent with a sign, or after a fraction. */
+export const isLetterCode = (text: string): boolean => /^\d+e\d+$/i.test(plain(text))
 
 export class Census {
   filled = 0
@@ -21,6 +23,8 @@ export class Census {
   hasUnits = false
   private nulls = 0
   private codes = 0
+  private letterCodes = 0
+  private fractions = 0
   private longIntegers = 0
   private booleans = 0
   private json = 0
@@ -44,6 +48,8 @@ export class Census {
       this.hasDates ||= dateOf(cell, {}) !== undefined
       return
     }
+    if (isLetterCode(cell)) this.letterCodes++
+    else if (/[.,]|e[+-]/i.test(cell)) this.fractions++
     for (const mark of marks) this.with[mark]++
     if (marks.length === 1) this.onlyWith[marks[0]!]++
     if (isGrouped(cell)) this.grouped++
@@ -55,12 +61,17 @@ export class Census {
     if (cell.endsWith('0')) this.ambiguous.round++
   }
 
+  /** Among fractions, `12E3` is a number. */
+  get hasLetterCodes(): boolean {
+    return this.letterCodes > 0 && this.fractions === 0
+  }
+
   /** The type that at least half of the cells have. Undefined if all are empty. */
   get type() {
     const values = this.filled - this.nulls
     if (values === 0) return undefined
     // One postal code with a leading zero shows that the others are no numbers either.
-    if (this.codes > 0) return 'string'
+    if (this.codes > 0 || this.hasLetterCodes) return 'string'
     if (2 * (this.with.point + this.onlyWith.comma) >= values) return this.longIntegers > 0 ? 'bigint' : 'number'
     if (2 * this.booleans >= values) return 'boolean'
     return 2 * this.json >= values ? 'json' : 'string'

@@ -12,15 +12,32 @@ export interface DateOptions {
 }
 
 const datePart = /^(\d{4}|\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d?)(?:(?:T|,? )(.+))?$/
-const timePart = /^(\d\d?):([0-5]\d)(?::([0-5]\d)(?:[.,](\d+))?)?\s?([ap]m)?\s?(Z|UTC|[+-][01]\d(?::?[0-5]\d)?)?$/i
+const timePart =
+  /^(\d\d?):([0-5]\d)(?::([0-5]\d)(?:[.,](\d+))?)?\s?([ap]m)?\s?(Z|UTC|GMT|GMT[+-]\d{4}(?: \(.+\))?|[+-][01]\d(?::?[0-5]\d)?)?$/i
+
+const months = 'january february march april may june july august september october november december'.split(' ')
+const weekday = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /i
+const dayFirst =
+  /^(?<day>\d\d?)(?:st|nd|rd|th|\.)?[ /-]?(?<name>[a-z]{3,9})\.?,?[ /-]?(?<year>\d{4}|\d\d)(?<time>,? .+)?$/i
+const monthFirst =
+  /^(?<name>[a-z]{3,9})\.?[ /-](?<day>\d\d?)(?:st|nd|rd|th)?,?[ /-](?<year>\d{4}|\d\d)(?<time>,? .+)?$/i
+
+/** Writes `4 Mar 1990` and `March 4, 1990` as 4.3.1990. Undefined without the name of a month. */
+function inDigits(text: string): string | undefined {
+  const bare = text.replace(weekday, '')
+  const { day, name, year, time = '' } = (dayFirst.exec(bare) ?? monthFirst.exec(bare))?.groups ?? {}
+  const month = name === undefined ? -1 : months.findIndex(one => one.startsWith(name.toLowerCase()))
+  return month < 0 ? undefined : `${day}.${month + 1}.${year}${time}`
+}
 
 /** Undefined if the text does not look like a date. */
 export function dateOf(text: string, { dates, zone }: DateOptions): Result<Date> | undefined {
-  const [, first = '', mark, second, third = '', time] = datePart.exec(text.trim()) ?? []
+  const named = inDigits(text.trim())
+  const [, first = '', mark, second, third = '', time] = datePart.exec(named ?? text.trim()) ?? []
   const [, hour, minute, seconds = '0', fraction = '', half, offset] = timePart.exec(time ?? '0:00') ?? []
   if (mark === undefined || hour === undefined) return undefined
   const [a, b, c] = [Number(first), Number(second), Number(third)]
-  const order = first.length === 4 ? 'ymd' : (dates ?? orderOf(a, b, mark))
+  const order = first.length === 4 ? 'ymd' : named ? 'dmy' : (dates ?? orderOf(a, b, mark))
   if (order !== 'ymd' && third.length < 4) return invalidValue(`${text} needs a year with four digits`)
   if (order === undefined)
     return invalidValue(`${text} can begin with the day or the month; add --dates dmy or --dates mdy`)

@@ -7,8 +7,9 @@ import type { Result } from '../../../src/platform.ts'
 import type { Destination, ImportedRecord, Input, Note, RecordOptions, RowReader } from '../import-input.ts'
 import { Spool } from '../spool.ts'
 import { withHead } from '../text-input.ts'
+import { type LastRow, noteTotal } from '../total-row.ts'
 import { ColumnReader, numbersOf } from './cells.ts'
-import { Census } from './census.ts'
+import { Census, isLetterCode } from './census.ts'
 import {
   columnOf,
   declaredSeparator,
@@ -58,6 +59,7 @@ async function* inputsOf(
   destination: Destination | undefined,
 ): AsyncGenerator<Input> {
   let table: Table | undefined
+  let last: LastRow | undefined
   for await (const records of blocksOf(chunks, layout.dialect)) {
     for (const record of records) {
       const { number } = record
@@ -83,9 +85,13 @@ async function* inputsOf(
         table = new Table(record, layout, options, note, destination)
         if (table.documents?.ok === false) return yield { number, bytes: 0, record: table.documents }
       } else if (repeatsHeader(record, table.names)) note(number, 'skipped, because it repeats the header')
-      else yield { number, bytes: record.source.length, record: table.recordOf(record) }
+      else {
+        last = record
+        yield { number, bytes: record.source.length, record: table.recordOf(record) }
+      }
     }
   }
+  noteTotal(last, note)
 }
 
 async function* withoutMark(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -173,7 +179,8 @@ class Table {
   /** The columns "key" and "value" are read as the arguments of `put`. */
   private pairOf({ cells, number }: Cells): Result<ImportedRecord> {
     const [keyAt, valueAt] = this.keyColumns as [number, number]
-    const key = parseKey(cells[keyAt]!)
+    const isCode = this.options.typed && isLetterCode(cells[keyAt]!)
+    const key = parseKey(isCode ? JSON.stringify([cells[keyAt]!.trim()]) : cells[keyAt]!)
     if (!key.ok) return key
     const [column, cell] = [this.columns[valueAt]!, cells[valueAt]!]
     const value =

@@ -2,25 +2,29 @@
  * The collection of `harmonydb import --collection`: makes documents of rows, and writes them.
  *
  * The type of a column comes from the first of these that knows it: `--type`, the schema, the
- * stored documents, and with `--typed` the cells. Otherwise it is text.
+ * stored documents, and with `--typed` the cells. Otherwise it is text. A value of JSON keeps its
+ * own type against the last two, unless it stands for a date or a bigint, which JSON lacks.
  */
 import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
+import { fieldOf, isRecord, type Path } from '../../../src/collections/format/values.ts'
 import { invalidKey, invalidValue, type KeyPart, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { isCode } from '../csv/census.ts'
+import { ColumnReader } from '../csv/cells.ts'
+import { Census } from '../csv/census.ts'
 import { columnOf } from '../csv/layout.ts'
 import { type CollectionOption, chosenIn } from '../document-commands.ts'
 import { usage } from '../exit-status.ts'
 import type { Destination, FieldType, ImportedRecord, ImportOptions, TableColumn } from '../import-input.ts'
 import { serverVersionOf } from '../stored-collections.ts'
 import type { Target } from '../target.ts'
-import { type Field, fieldOfCell, fieldOfJson, typeOf } from './fields.ts'
+import { type Column, type Field, fieldAt, nameOf, partsOf, type Reading, rowOf, typeOf } from './fields.ts'
 import { fitToSchema } from './fit.ts'
 import { validatorAt, validatorOf } from './validator.ts'
 
 /** From each end of the collection. */
 const sampleDocuments = 50
+/** The names within JSON may be data, and so have no bound. */
+const readersMax = 1000
 
 /** @throws CommandExit, HarmonyError */
 export async function destinationIn(
@@ -40,15 +44,48 @@ export async function destinationIn(
   const schema = own === undefined ? current : validatorOf(own, current)
   if (schema === undefined) note('no schema checks these documents; --rules FILE would')
   const ends = [false, true].map(reverse => documents.find({ reverse, limit: sampleDocuments }, { timeoutMs }))
-  const stored = typesIn((await Promise.all(ends)).flat())
-  const known = [...new Set([key, ...(schema?.fields ?? []), ...stored.keys()])]
+  const sample = (await Promise.all(ends)).flat()
+  const stored = typesIn(sample)
+  const known = [...new Set([key, ...(schema?.fields ?? []), ...sample.flatMap(Object.keys)])]
+  const unmet = new Set(named.keys())
+  const readers = new Map<string, ColumnReader>()
+  const noted = new Set<string>()
+  const { dates, zone, decimal } = options
+  const readingOf = (line: number): Reading => ({ dates, zone, line, columnOf: columnInJson })
+
+  /** Also for the JSON in a cell. */
+  function columnInJson(path: Path, value: unknown): Column | undefined {
+    const name = [path.join('.'), nameOf(path)].find(one => named.has(one)) ?? nameOf(path)
+    // The elements of a list that is JSON are not JSON once more.
+    const given = named.get(name) === 'json' && typeof path.at(-1) === 'number' ? undefined : named.get(name)
+    unmet.delete(name)
+    if (given === 'skip') return undefined
+    if (!readers.has(name)) {
+      if (readers.size >= readersMax) readers.clear()
+      const numbers = decimal ? ({ mark: decimal, by: 'option' } as const) : ({ mark: 'point', by: 'habit' } as const)
+      readers.set(name, new ColumnReader(name, numbers, new Census(), (line, text) => note(`line ${line}: ${text}`)))
+    }
+    const usual = schema === undefined && given === undefined ? stored.get(placeOf(path)) : undefined
+    const isLacking = usual === 'date' || usual === 'bigint'
+    const own = typeOf(value) ?? usual
+    if (usual !== undefined && own !== usual && !isLacking && usual !== 'json' && !noted.has(name)) {
+      noted.add(name)
+      note(`"${name}" is stored as ${own}, unlike in other documents; --type "${name}=${usual}" would convert it`)
+    }
+    const type = given ?? (isLacking ? usual : undefined)
+    const isFixed = given !== undefined || schema === undefined
+    return { reader: readers.get(name)!, type, isFixed, isInferred: given === undefined }
+  }
+
+  /** Whether this name of `--type` is that of a field within this column. */
+  const isWithin = (name: string, column: string): boolean => name.startsWith(`${column}.`)
 
   /** A server before 0.5 checks no row, but would refuse each later change of a wrong one. */
   const needsRules = (field: string, mayBeNoText: boolean): boolean =>
     schema === undefined && serverVersion !== undefined && !stored.has(field) && (stored.size > 0 || mayBeNoText)
 
   async function recordOf(fields: readonly Field[]): Promise<Result<ImportedRecord>> {
-    const fitted = await fitToSchema(fields, schema)
+    const fitted = await fitToSchema(rowOf(fields), schema)
     if (!fitted.ok) return fitted
     const id = fieldOf(fitted.value.output, key) ?? ''
     if (typeof id === 'string' && id.trim() === '') return invalidKey(`the id, "${key}", is missing or empty`)
@@ -71,13 +108,18 @@ export async function destinationIn(
     const apparent = census.type
     const mayBeNoText = !typed && (apparent !== 'string' || census.hasDates)
     if (given === undefined && needsRules(name, mayBeNoText)) throw usage(unknownField(header))
-    const type = given ?? stored.get(name) ?? (typed || apparent === 'string' ? apparent : undefined)
+    const isRead =
+      typed || apparent === 'string' || (apparent === 'json' && [...unmet].some(one => isWithin(one, name)))
+    const type = given ?? stored.get(name) ?? (isRead ? apparent : undefined)
     if (isFixed && type === undefined && apparent !== undefined)
       note(`the column "${header}" is stored as text; --typed or --type "${header}=${apparent}" would convert it`)
     if (typed && isFixed && given === undefined && type === 'string' && census.hasUnits)
       note(`the column "${header}" is stored as text; a cell with a currency or percent sign is no number`)
-    const column = { name, reader, type, isFixed, isInferred: given === undefined }
-    return (text: string, line: number): Field => fieldOfCell({ text, line }, column, options)
+    if (typed && isFixed && given === undefined && type === 'string' && census.hasLetterCodes)
+      note(`the column "${header}" is stored as text; if cells like 12E3 are numbers, add --type "${header}=number"`)
+    const column = { reader, type, isFixed, isInferred: given === undefined }
+    return (text: string, line: number): Field =>
+      fieldAt([name], { value: text, isCell: true }, column, readingOf(line))
   }
 
   return {
@@ -88,8 +130,10 @@ export async function destinationIn(
       const twice = names.find((name, at) => name !== '' && names.indexOf(name) !== at)
       if (twice !== undefined) return invalidValue(`the header has two columns for the field "${twice}"`)
       // A schema may have a default for the id.
-      const needed = [...named.keys(), ...(schema === undefined ? [key] : [])]
-      const missing = needed.find(name => !names.includes(name) && columnOf(headers, name) === undefined)
+      const isColumn = (name: string): boolean => names.includes(name) || columnOf(headers, name) !== undefined
+      for (const name of unmet) if (isColumn(name)) unmet.delete(name)
+      const outside = [...unmet].filter(name => !names.some(column => isWithin(name, column)))
+      const missing = [...outside, ...(schema === undefined ? [key] : [])].find(name => !isColumn(name))
       if (missing !== undefined)
         return invalidValue(`there is no column "${missing}"; the header has: ${headers.join(', ')}`)
       if (!names.includes(key)) note(`there is no column "${key}", so importing this file again may add its rows again`)
@@ -100,19 +144,18 @@ export async function destinationIn(
         value: (cells, line) => recordOf(readers.flatMap((read, at) => read?.(cells[at]!, line) ?? [])),
       }
     },
-    async ofJson(value) {
+    async ofJson(value, line) {
       if (!isRecord(value)) return invalidValue('the record is not a JSON object')
-      const fields = Object.entries(known.includes('document') ? value : unwrapped(value, key))
-      const unknown = fields.find(([name, one]) => one !== null && !named.has(name) && needsRules(name, false))
-      if (unknown !== undefined) return invalidValue(unknownField(unknown[0]))
-      return recordOf(
-        fields.flatMap(([name, one]) => {
-          const mayInfer =
-            schema === undefined && !(typeof one === 'string' && stored.get(name) === 'bigint' && isCode(one))
-          const type = named.get(name) ?? (mayInfer ? stored.get(name) : undefined)
-          return type === 'skip' ? [] : fieldOfJson(name, one, type, options)
-        }),
+      const fields = known.includes('document') ? value : unwrapped(value, key)
+      const unknown = Object.keys(fields).find(
+        name => fields[name] !== null && !named.has(name) && needsRules(name, false),
       )
+      return unknown === undefined
+        ? recordOf(partsOf([], fields, readingOf(line)))
+        : invalidValue(unknownField(unknown))
+    },
+    end() {
+      for (const name of unmet) note(`--type "${name}=${named.get(name)}" had no effect: no row has that field`)
     },
     write: (values, write) => documents[options.ifAbsent ? 'insertMany' : 'putMany'](values as Fields[], write),
   }
@@ -121,15 +164,21 @@ export async function destinationIn(
 const unknownField = (name: string): string =>
   `no document that was looked at has the field "${name}"; give the server's --rules, or --type "${name}=TYPE"`
 
-/** The type of each field; undefined if it has several. */
+/** The type of each field, by `placeOf`; undefined if it has several. */
 function typesIn(documents: readonly Fields[]): ReadonlyMap<string, FieldType | undefined> {
   const types = new Map<string, FieldType | undefined>()
-  for (const [name, value] of documents.flatMap(document => Object.entries(document))) {
-    const type = typeOf(value)
-    if (type !== undefined) types.set(name, !types.has(name) || types.get(name) === type ? type : undefined)
+  const add = (path: Path, value: unknown): void => {
+    const [place, type] = [placeOf(path), typeOf(value)]
+    if (type !== undefined) types.set(place, !types.has(place) || types.get(place) === type ? type : undefined)
+    if (Array.isArray(value)) for (const element of value) add([...path, 0], element)
+    else if (isRecord(value)) for (const [name, one] of Object.entries(value)) add([...path, name], one)
   }
+  for (const [name, value] of documents.flatMap(document => Object.entries(document))) add([name], value)
   return types
 }
+
+/** All elements of a list have one place. That of a field at the top is its name. */
+const placeOf = (path: Path): string => path.map(step => (typeof step === 'number' ? '' : step)).join('\0')
 
 /** `scan --json` prints `{ id, document }`. */
 function unwrapped(record: Fields, key: string): Fields {

@@ -1,18 +1,28 @@
 /** What a cell of CSV, or a value of JSON, can mean as the field of a document. */
-import { invalidValue, parseValue } from '../../../src/index.ts'
+import { isRecord, type Path } from '../../../src/collections/format/values.ts'
+import { invalidValue, parseValue, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import type { ColumnReader } from '../csv/cells.ts'
-import { isCode, isJson, isNull } from '../csv/census.ts'
+import { isJson, isNull } from '../csv/census.ts'
 import { type DateOptions, dateOf } from '../csv/dates.ts'
 import { type FieldType, fieldTypes } from '../import-input.ts'
 
 export interface Field {
-  readonly name: string
+  readonly path: Path
+  /** It is text of CSV, and so has no type of its own. */
+  readonly isCell: boolean
   /** The likeliest meaning first. The value `undefined` leaves the field out. */
   readonly meanings: Iterator<Result<unknown>, undefined>
   /** Its meaning if it must have this type. */
   as(type: FieldType): Result<unknown>
+  /** The fields within one of its meanings. */
+  partsOf(meaning: unknown): readonly Field[]
 }
+
+/** As `--type` names a field: with dots, and without positions in lists. */
+export const nameOf = (path: Path): string => path.filter(step => typeof step === 'string').join('.')
+
+export const isBlank = (value: unknown): boolean => typeof value === 'string' && value.trim() === ''
 
 const is = (value: unknown): Result<unknown> => ({ ok: true, value })
 
@@ -47,6 +57,7 @@ function read(
     if (/^(?:true|t|yes|y|1|wahr|vrai|verdadero|vero)$/i.test(text.trim())) return is(true)
     return /^(?:false|f|no|n|0|falsch|faux|falso)$/i.test(text.trim()) ? is(false) : undefined
   }
+  if (type === 'bigint' && /^-?\d{1,1000}$/.test(text)) return is(BigInt(text))
   const number = column.requiredNumber(text, line)
   if (!number?.ok || typeof number.value === type) return number
   if (type === 'bigint') return Number.isSafeInteger(number.value) ? is(BigInt(number.value as number)) : undefined
@@ -56,10 +67,10 @@ function read(
 const isNo = (type: FieldType, text: string): Result<unknown> =>
   invalidValue(`${JSON.stringify(text.slice(0, 80))} is no ${type === 'json' ? 'JSON array or object' : type}`)
 
+/** How the values at one place of the documents are read. */
 export interface Column {
-  readonly name: string
   readonly reader: ColumnReader
-  /** Undefined: text. */
+  /** Undefined: text for a cell, and its own type for a value of JSON. */
   readonly type: FieldType | undefined
   /** No other type is tried. */
   readonly isFixed: boolean
@@ -67,48 +78,80 @@ export interface Column {
   readonly isInferred: boolean
 }
 
-export function fieldOfCell(
-  cell: Cell,
-  { name, reader, type, isFixed, isInferred }: Column,
-  options: DateOptions,
-): Field {
-  const { text } = cell
-  const as = (type: FieldType) => read(cell, type, reader, options) ?? isNo(type, text)
-  function* meanings(): Field['meanings'] {
-    const wouldChange = isInferred && (type === 'number' || type === 'bigint') && isCode(text)
-    if (wouldChange && isFixed) {
-      yield invalidValue(
-        `${text} would lose its beginning as a ${type}, which the stored documents have; add --type "${name}=string" or "${name}=${type}"`,
-      )
-      return
-    }
-    const first = wouldChange ? 'string' : (type ?? 'string')
-    if (text.trim() === '') {
-      if (isFixed && type === 'string') yield is(text)
-      yield* [undefined, null, text].map(is)
-      return
-    }
-    if (isFixed && (first === 'string' || !isNull(text))) yield as(first)
-    for (const one of isFixed ? [] : new Set([first, ...fieldTypes])) {
-      const meaning = read(cell, one, reader, options)
-      if (meaning !== undefined) yield meaning
-    }
-    if (isNull(text)) yield* [null, undefined].map(is)
-  }
-  return { name, meanings: meanings(), as }
+export interface Reading extends DateOptions {
+  readonly line: number
+  /** For a value of JSON. Undefined: it is left out. */
+  columnOf(path: Path, value: unknown): Column | undefined
 }
 
-/** JSON has types of its own, except for dates and bigints. */
-export function fieldOfJson(name: string, value: unknown, type: FieldType | undefined, options: DateOptions): Field {
-  function converted(type: FieldType | undefined): Result<unknown> | undefined {
-    if (type === 'date' && typeof value === 'string') return dateOf(value, options) ?? isNo(type, value)
-    const isInteger = typeof value === 'string' ? /^-?\d{1,1000}$/.test(value) : Number.isSafeInteger(value)
-    return type === 'bigint' && isInteger ? is(BigInt(value as string | number)) : undefined
+/** The fields of an object, or the elements of a list. */
+export function partsOf(path: Path, whole: unknown, reading: Reading): Field[] {
+  const parts = Array.isArray(whole) ? [...whole.entries()] : isRecord(whole) ? Object.entries(whole) : []
+  return parts.flatMap(([step, value]) => {
+    const own = [...path, step]
+    const column = reading.columnOf(own, value)
+    return column === undefined ? [] : fieldAt(own, { value, isCell: false }, column, reading)
+  })
+}
+
+export const rowOf = (fields: readonly Field[]): Field => ({
+  path: [],
+  isCell: false,
+  meanings: [is({})].values(),
+  as: () => is({}),
+  partsOf: () => fields,
+})
+
+/** A value of JSON means itself first. Otherwise it is read as the cell with its text would be. */
+export function fieldAt(
+  path: Path,
+  { value, isCell }: { readonly value: unknown; readonly isCell: boolean },
+  { reader, type, isFixed, isInferred }: Column,
+  reading: Reading,
+): Field {
+  const own = typeOf(value)
+  const hasText = own !== undefined && own !== 'json' && own !== 'date'
+  const text = hasText ? String(value) : ''
+  const readAs = (type: FieldType) => {
+    if (type === own) return is(value)
+    // The decimal mark of the file does not apply to a number of JSON.
+    if (own === 'number' && type === 'bigint') return Number.isSafeInteger(value) ? is(BigInt(text)) : undefined
+    return hasText ? read({ text, line: reading.line }, type, reader, reading) : undefined
   }
+  const refusal = (type: FieldType) => isNo(type, hasText ? text : valueToText(value))
+  // A list cannot leave an element out.
+  const missing = (typeof path.at(-1) === 'number' ? [null] : [undefined, null]).map(is)
   function* meanings(): Field['meanings'] {
-    yield converted(type) ?? is(value)
-    const other = (typeof value === 'string' ? dateOf(value, options) : undefined) ?? converted('bigint')
-    if (other !== undefined) yield other
+    if (own === undefined) return void (yield* [is(value), ...missing.slice(0, -1)])
+    if (isBlank(value)) {
+      const isText = isFixed && type !== undefined ? type === 'string' || (!isCell && type === 'json') : !isCell
+      return void (yield* isText ? [is(value), ...missing] : [...missing, is(value)])
+    }
+    const wouldChange = isInferred && (type === 'number' || type === 'bigint') && reader.isCode(text)
+    if (wouldChange && isFixed && isCell) {
+      const name = nameOf(path)
+      const fix = `add --type "${name}=string" or "${name}=${type}"`
+      return void (yield invalidValue(`${text} would change as a ${type}, which the stored documents have; ${fix}`))
+    }
+    // The type of a list is that of its elements.
+    const first = wouldChange || Array.isArray(value) ? own : (type ?? own)
+    if (isFixed && (first === 'string' || !isNull(text)))
+      yield readAs(first) ??
+        (!isCell && (first === 'json' || (isInferred && (first !== 'date' || own !== 'string')))
+          ? is(value)
+          : refusal(first))
+    for (const one of isFixed ? [] : new Set([first, ...fieldTypes])) {
+      const meaning = readAs(one)
+      if (meaning !== undefined) yield meaning
+    }
+    if (isNull(text)) yield* missing.toReversed()
   }
-  return { name, meanings: meanings(), as: type => converted(type) ?? is(value) }
+  return {
+    path,
+    isCell,
+    meanings: meanings(),
+    // The schema may take a number for the milliseconds of a date.
+    as: type => readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value)),
+    partsOf: meaning => partsOf(path, meaning, reading),
+  }
 }

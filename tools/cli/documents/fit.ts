@@ -1,14 +1,18 @@
 /**
- * Chooses the meanings of a row's fields that its schema accepts. Standard Schema does not tell the
- * type of a field, so each field that the schema refuses moves on to its next meaning.
+ * Chooses the meanings of a row's fields that its schema accepts, at every depth. Standard Schema
+ * does not tell the type of a field, so each one that the schema refuses moves on to its next
+ * meaning. A schema may also accept a field and drop it, or coerce it: "false" to true, and `null`
+ * to 0. Trials with other values tell that from a transform that the app has meant.
  */
+import { inspect, isDeepStrictEqual } from 'node:util'
 import type { Issue } from '../../../src/base/errors.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf } from '../../../src/collections/format/values.ts'
+import { fieldOf, isRecord, withValueAt } from '../../../src/collections/format/values.ts'
 import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type Field, typeOf } from './fields.ts'
+import type { FieldType } from '../import-input.ts'
+import { type Field, isBlank, nameOf, typeOf } from './fields.ts'
 import type { Validator } from './validator.ts'
 
 export interface Fitted {
@@ -17,10 +21,13 @@ export interface Fitted {
   readonly output: Fields
 }
 
-/** A field with its present meaning. */
+type Step = string | number
+
+/** A field with its present meaning, and the fields within that. */
 class Choice {
   readonly field: Field
   value: unknown
+  parts = new Map<Step, Choice>()
   /** Why each earlier meaning has failed. */
   private readonly causes: string[] = []
 
@@ -29,73 +36,160 @@ class Choice {
   }
 
   /** Returns false if no meaning is left. */
-  advance(issues: readonly Issue[] = []): boolean {
-    if (issues.length > 0) this.causes.push(listed(issues))
-    for (let next = this.field.meanings.next(); !next.done; next = this.field.meanings.next()) {
-      if (next.value.ok) {
-        this.value = next.value.value
-        return true
-      }
-      this.causes.push(`${this.field.name}: ${next.value.error.message}`)
+  advance(cause?: string): boolean {
+    if (cause !== undefined) this.causes.push(cause)
+    const { meanings, path } = this.field
+    for (let next = meanings.next(); !next.done; next = meanings.next()) {
+      const failure = next.value.ok ? this.take(next.value.value) : `${path.join('.')}: ${next.value.error.message}`
+      if (failure === undefined) return true
+      this.causes.push(failure)
     }
     return false
   }
 
-  /** The first meanings are the text and what it looks like. Either may be the intended one. */
+  /** Moves on the innermost fields that the issues name. Returns false if no meaning is left. */
+  refuse(issues: readonly Issue[]): boolean {
+    const byPart = new Map<Choice, Issue[]>()
+    for (const issue of issues) {
+      const part = this.parts.get(issue.path[this.field.path.length]!)
+      if (part !== undefined) (byPart.get(part) ?? byPart.set(part, []).get(part)!).push(issue)
+    }
+    if (byPart.size === 0) return this.advance(listed(issues))
+    const failed = [...byPart].find(([part, own]) => !part.refuse(own))
+    return failed === undefined || this.advance(failed[0].failure)
+  }
+
+  get input(): unknown {
+    const { value, parts } = this
+    if (Array.isArray(value)) return value.flatMap((_, at) => (parts.has(at) ? [parts.get(at)!.input] : []))
+    if (!isRecord(value)) return value
+    return Object.fromEntries(
+      [...parts].flatMap(([name, part]) => (part.value === undefined ? [] : [[name, part.input]])),
+    )
+  }
+
+  /** The first meanings of a cell are its text and what that looks like. Either may be intended. */
   get failure(): string {
     const [first = '', second = first] = this.causes
-    const isEmpty = typeof this.value === 'string' && this.value.trim() === ''
-    if (isEmpty) return `${first} (the cell is empty)`
-    return first === second ? first : `${second} (read in another way, ${first})`
+    if (this.field.isCell && isBlank(this.value)) return `${first} (the cell is empty)`
+    if (first === second) return first
+    return this.field.isCell ? `${second} (read in another way, ${first})` : `${first} (read in another way, ${second})`
+  }
+
+  /** Returns the failure of a part that has no meaning. */
+  private take(value: unknown): string | undefined {
+    this.value = value
+    this.parts = new Map(this.field.partsOf(value).map(part => [part.path.at(-1)!, new Choice(part)]))
+    return [...this.parts.values()].find(part => !part.advance())?.failure
   }
 }
-
-const inputOf = (choices: readonly Choice[]): Fields =>
-  Object.fromEntries(choices.filter(({ value }) => value !== undefined).map(({ field, value }) => [field.name, value]))
 
 /** @param schema Undefined: each field has its first meaning. */
-export async function fitToSchema(fields: readonly Field[], schema: Validator | undefined): Promise<Result<Fitted>> {
-  const choices = fields.map(field => new Choice(field))
-  const unread = choices.find(choice => !choice.advance())
-  if (unread !== undefined) return invalidValue(unread.failure)
-  for (;;) {
-    const input = inputOf(choices)
+export async function fitToSchema(row: Field, schema: Validator | undefined): Promise<Result<Fitted>> {
+  const root = new Choice(row)
+  for (let hasMeaning = root.advance(); hasMeaning; ) {
+    const input = root.input as Fields
     if (schema === undefined) return { ok: true, value: { input, output: input } }
     const { output, issues } = await schema.validate({ input })
-    if (output !== undefined) return withoutLoss(choices, schema, { input, output })
-    const issuesOf = ({ field }: Choice) => issues.filter(({ path }) => path[0] === field.name)
-    const refused = choices.filter(choice => issuesOf(choice).length > 0)
-    if (refused.length === 0) return invalidValue(listed(issues))
-    const failed = refused.find(choice => !choice.advance(issuesOf(choice)))
-    if (failed !== undefined) return invalidValue(failed.failure)
+    if (output === undefined) {
+      hasMeaning = root.refuse(issues)
+      continue
+    }
+    const losses = new Losses(schema, input)
+    const failure = await losses.find(root, output)
+    if (failure !== undefined) return invalidValue(failure)
+    if (losses.invented.length > 0) {
+      hasMeaning = root.refuse(losses.invented)
+      continue
+    }
+    if (losses.coerced.size === 0) return { ok: true, value: { input, output } }
+    for (const [choice, value] of losses.coerced) choice.value = value
+    const meant = root.input as Fields
+    const last = await schema.validate({ input: meant })
+    return last.output ? { ok: true, value: { input: meant, output: last.output } } : invalidValue(listed(last.issues))
+  }
+  return invalidValue(root.failure)
+}
+
+const marker = 'a trial of harmonydb import'
+/** A schema that looks at this value refuses it, or passes the marker on. */
+const strange = [marker, new Map()]
+
+/** What JavaScript makes of the value. Undefined if it refuses. */
+function coerced(value: unknown, type: Exclude<FieldType, 'json'>): unknown {
+  try {
+    if (type === 'date') return new Date(value as string)
+    return { string: String, number: Number, boolean: Boolean, bigint: BigInt }[type](value as string)
+  } catch {
+    return undefined
   }
 }
 
-/**
- * A schema may accept a field and drop it, or coerce it: "false" to true, and an empty cell to 0.
- */
-async function withoutLoss(choices: readonly Choice[], schema: Validator, fitted: Fitted): Promise<Result<Fitted>> {
-  let { input } = fitted
-  const { output } = fitted
-  for (const { field, value } of choices) {
-    const { name } = field
-    const made = fieldOf(output, name)
-    const type = typeOf(made)
-    if (value === undefined || type === typeOf(value)) continue
-    if (!Object.hasOwn(output, name)) {
-      // A transform that renames the field would notice this value.
-      const other = (await schema.validate({ input, probed: name })).output
-      if (other === undefined) continue
-      return invalidValue(`the schema has no field "${name}"; to leave it out, add --type "${name}=skip"`)
-    }
-    // A schema that does not take its own output parses the text on purpose.
-    if (type === undefined || type === 'json' || !(await schema.validate({ input: { ...input, [name]: made } })).output)
-      continue
-    const meant = field.as(type)
-    if (!meant.ok) return invalidValue(`${name}: ${meant.error.message}`)
-    input = { ...input, [name]: meant.value }
+/** What a schema has changed in a row that it accepts. */
+class Losses {
+  /** Missing values that have become 0, 1970 or "null". */
+  readonly invented: Issue[] = []
+  /** With what each means in the type that the schema has made of it. */
+  readonly coerced = new Map<Choice, unknown>()
+  private readonly schema: Validator
+  private readonly input: Fields
+  /** The elements of a list share a trial, because each takes a validation of the whole row. */
+  private readonly trials = new Map<string, Fields | undefined>()
+
+  constructor(schema: Validator, input: Fields) {
+    this.schema = schema
+    this.input = input
   }
-  if (input === fitted.input) return { ok: true, value: fitted }
-  const last = await schema.validate({ input })
-  return last.output ? { ok: true, value: { input, output: last.output } } : invalidValue(listed(last.issues))
+
+  /** Returns why the row is refused. */
+  async find({ value, parts }: Choice, output: unknown): Promise<string | undefined> {
+    const isAlike = Array.isArray(value) ? Array.isArray(output) && output.length === parts.size : isRecord(output)
+    for (const [step, part] of isAlike ? parts : []) {
+      const failure = Object.hasOwn(output as object, step)
+        ? await this.changed(part, fieldOf(output, step))
+        : await this.dropped(part)
+      if (failure !== undefined) return failure
+    }
+    return undefined
+  }
+
+  private async dropped({ field, value }: Choice): Promise<string | undefined> {
+    if (value === undefined || value === null) return undefined
+    // A transform that renames the field notices this value.
+    const output = await this.trial(field, 'strange', strange)
+    if (output === undefined || inspect(output, { depth: null, maxArrayLength: null }).includes(marker))
+      return undefined
+    const name = nameOf(field.path)
+    return `the schema has no field "${name}"; to leave it out, add --type "${name}=skip"`
+  }
+
+  private async changed(choice: Choice, made: unknown): Promise<string | undefined> {
+    const { field, value } = choice
+    const type = typeOf(made)
+    if (type === 'json') return this.find(choice, made)
+    if (type === undefined || type === typeOf(value)) return undefined
+    const isCoerced = isDeepStrictEqual(made, coerced(value, type))
+    const takesAll = () => this.trial(field, `no ${type}`, type === 'boolean' ? marker : true)
+    if (value === undefined || value === null || isBlank(value)) {
+      // Of a field that is left out, any other value may be a default.
+      if (isCoerced && (value === undefined ? type === 'string' : await takesAll()))
+        this.invented.push({ path: field.path, message: `the schema would turn a missing value into ${inspect(made)}` })
+      return undefined
+    }
+    // A schema that does not take its own output parses the value on purpose.
+    if (!(await this.trial(field, type, made))) return undefined
+    if (!field.isCell && !isCoerced && (typeOf(value) === 'json' || !(await takesAll()))) return undefined
+    const meant = field.as(type)
+    if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
+    this.coerced.set(choice, meant.value)
+    return undefined
+  }
+
+  /** The output if the field had this value. Undefined: the schema refuses that. */
+  private async trial({ path }: Field, kind: string, value: unknown): Promise<Fields | undefined> {
+    const key = `${kind} ${nameOf(path)}`
+    if (!this.trials.has(key))
+      this.trials.set(key, (await this.schema.validate({ input: withValueAt(this.input, path, value) })).output)
+    return this.trials.get(key)
+  }
 }

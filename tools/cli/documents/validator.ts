@@ -28,7 +28,7 @@ export const validatorOf = (schema: CollectionDefinition['schema'], server: Vali
   fields: fieldNamesOf(schema),
   async validate(candidate) {
     const own = await validateWith(schema, candidate)
-    if (server === undefined || own.output === undefined || candidate.probed !== undefined) return own
+    if (server === undefined || own.output === undefined) return own
     const remote = await server.validate(candidate)
     return remote.output === undefined ? remote : own
   },
