@@ -16,6 +16,7 @@ import type { Rules } from '../sync/rules/rules.ts'
 import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
 import { OwnTurns } from '../sync/server/own-turns.ts'
 import { SharedRuns } from '../timers/runner.ts'
+import { ActionRooms } from './action-rooms.ts'
 import { FollowedPlace, HostedRoom } from './awake-room.ts'
 import type { BackupSettings } from './backup/backup-host.ts'
 import { Backups, keepingLogs } from './backup/backups.ts'
@@ -77,6 +78,7 @@ export class HostCore implements RoomsHost {
   readonly space: DiskSpace
   readonly connections = new RoomConnections()
   readonly timers = new SharedRuns()
+  readonly actionRooms: ActionRooms
   /** For the app's code, whether it runs for a user or a timer. */
   readonly turns: OwnTurns
   readonly backups: Backups | undefined
@@ -142,6 +144,7 @@ export class HostCore implements RoomsHost {
     this.keys = new HostKeys(options.keys, platform.random)
     this.limits = { ...hostLimitsDefault, ...options.limits }
     this.roomLimits = { ...roomLimitsDefault, ...options.roomLimits }
+    this.actionRooms = new ActionRooms(this.limits.awakeMax)
     this.rooms = roomsOf(this)
     this.turns = new OwnTurns(platform.clock, platform.nextTurn, limitsOf(this.rules.guests?.limits).turnMs)
     this.list = list

@@ -17,6 +17,7 @@ import type { Aborter } from '../timers/action.ts'
 import { locally, ownStops } from '../timers/agenda.ts'
 import { type SharedRuns, TimerRunner } from '../timers/runner.ts'
 import { TimerTurns } from '../timers/turns.ts'
+import type { ActionRooms } from './action-rooms.ts'
 import type { LocalList } from './local-list.ts'
 import type { AwakeRoom, MakeService, RoomService, SleepNote } from './ports.ts'
 
@@ -24,11 +25,17 @@ export interface TimersHost {
   readonly rules: Rules
   readonly list: Pick<LocalList, 'wakeAtStart'>
   readonly timers: SharedRuns
+  readonly actionRooms: ActionRooms
   readonly turns: OwnTurns
 }
 
 /** Names of timers may be computed, and so have no bound. */
 const reportedMax = 100
+/** A room whose action is not admitted sleeps as long as the action is late, within these bounds. */
+const deferralMs = { min: 1000, max: 30_000 } as const
+
+const creatorShareOf = ({ row: { creator } }: AwakeRoom): number | undefined =>
+  creator === undefined ? undefined : timerShareOf(creator)
 
 /** One for each host. */
 export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeService {
@@ -42,7 +49,6 @@ export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeSer
     room.report(new HarmonyError('VALIDATION', message))
   }
   const running = (room: AwakeRoom): RoomService => {
-    const { creator } = room.row
     const runner = new TimerRunner({
       db: room.db,
       core: room.core,
@@ -54,10 +60,12 @@ export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeSer
       onUnknown: name => reportUnknown(room, name),
       room: room.name,
       shared: host.timers,
-      share: creator === undefined ? undefined : timerShareOf(creator),
+      share: creatorShareOf(room),
       turnsOf: share => new TimerTurns(host.turns, `${share}`, room.name),
       isPaused: () => room.row.timersPaused === true,
       hold: () => room.hold(),
+      admits: share => host.actionRooms.admits(room.id, share),
+      onActions: shares => host.actionRooms.set(room.id, shares),
     })
     return { started: runner.started, onRow: () => runner.lookSoon(), stop: async () => void (await runner.stop()) }
   }
@@ -69,13 +77,18 @@ export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeSer
 }
 
 /** Reads the rows, because the runner's watch may not have reported the last commit. */
-async function noteOf({ list, rules }: TimersHost, room: AwakeRoom, names: ReadonlySet<string>): Promise<SleepNote> {
+async function noteOf(host: TimersHost, room: AwakeRoom, names: ReadonlySet<string>): Promise<SleepNote> {
+  const { list, rules, actionRooms } = host
   const { local } = room
+  const nowMs = local.clock.wall()
   let wakeAtMs = Number.POSITIVE_INFINITY
   let lacksCode = false
-  await scanTimers(local, { ...locally, isOfStore: true }, (_, { name, atMs, isFailed }) => {
+  await scanTimers(local, { ...locally, isOfStore: true }, (_, { name, atMs, isFailed, share }) => {
     if (isFailed) return
-    if (names.has(name)) wakeAtMs = Math.min(wakeAtMs, atMs)
+    const isLateAction = atMs <= nowMs && Object.hasOwn(rules.actions ?? {}, name)
+    const isDeferred = isLateAction && !actionRooms.admits(room.id, share ?? creatorShareOf(room))
+    const pauseMs = Math.min(deferralMs.max, Math.max(deferralMs.min, nowMs - atMs))
+    if (names.has(name)) wakeAtMs = Math.min(wakeAtMs, isDeferred ? nowMs + pauseMs : atMs)
     else lacksCode = true
   })
   // Only a restart brings other code.

@@ -25,6 +25,8 @@ const runningMax: Readonly<Record<Kind, number>> = { jobs: 8, actions: 16 }
 const standByMs = { first: 400, step: 200, ranksMax: 8 } as const
 /** The wall clock may jump, or the machine sleep. A timeout notices neither. */
 const alarmMsMax = 30_000
+/** How often an action that is not admitted asks again. */
+const admissionMs = 500
 const retryPolicy = { minMs: 100, maxMs: 30_000 }
 /** How long a closing database waits for its actions to heed their signals. */
 const graceMs = 1000
@@ -42,8 +44,8 @@ export interface TimerCounts {
 }
 
 /**
- * What the runners of a process share. Each may always run one job and one action, so no room waits
- * for another. Each further one needs a spare place.
+ * What the runners of a process share. One job and one action of each need no place, so no room
+ * waits for another. Each further one needs a spare place.
  */
 export class SharedRuns {
   readonly counts: TimerCounts = { jobs: 0, actions: 0, retries: 0, failed: 0 }
@@ -85,6 +87,10 @@ export interface RunnerOptions {
   readonly onUnknown?: (name: string) => void
   /** Keeps a hosted room awake. Undefined: it is going to sleep. */
   readonly hold?: () => Held | undefined
+  /** Whether an action of this share may keep the room awake. If not, it waits without a hold. */
+  readonly admits?: (share: number | undefined) => boolean
+  /** Hears of the shares whose actions run, on any peer. */
+  readonly onActions?: (shares: readonly (number | undefined)[]) => void
   /** Follows the rows. Default: `core`. */
   readonly watching?: Backend | undefined
 }
@@ -103,6 +109,7 @@ interface Code {
 interface Running {
   readonly ended: Promise<void>
   readonly action: ActionTry | undefined
+  readonly share: number | undefined
 }
 
 interface Next {
@@ -111,6 +118,8 @@ interface Next {
   readonly inMs: number
   /** The time of some timer has come, also if it waits for its turn. */
   readonly isDue: boolean
+  /** The shares of the actions that other runners have claimed. */
+  readonly claimed: readonly (number | undefined)[]
 }
 
 /** Actions of one id must not overlap (TIME9). Jobs may, because only one of them commits. */
@@ -183,6 +192,7 @@ export class TimerRunner {
     this.cancelWait()
     this.agenda.close()
     this.onStarted()
+    this.options.onActions?.([])
     const running = [...this.running.values()]
     if (running.length === 0) return undefined
     for (const { action } of running) action?.stop()
@@ -204,9 +214,10 @@ export class TimerRunner {
     if (!this.agenda.mayRun || isPaused?.()) return this.rest()
     const delayMs = this.standByMs()
     for (;;) {
-      const { timer, inMs, isDue } = this.next(delayMs)
+      const { timer, inMs, isDue, claimed } = this.next(delayMs)
       if (!isDue) this.rest()
       else {
+        this.tellActions(claimed)
         // A room that slept while its timer waits for a claim or a turn would begin that wait anew.
         this.held ??= hold()
         this.onStarted()
@@ -225,9 +236,15 @@ export class TimerRunner {
   /** Nothing is due. */
   private rest(): void {
     if (this.agenda.isLoaded) this.onStarted()
+    this.tellActions([])
     if (this.running.size > 0) return
     this.held?.release()
     this.held = undefined
+  }
+
+  private tellActions(claimed: Next['claimed']): void {
+    const own = [...this.running.values()].filter(({ action }) => action !== undefined)
+    this.options.onActions?.([...claimed, ...own.map(({ share }) => share)])
   }
 
   /** During a merge, a job may need data that are not added yet. */
@@ -261,16 +278,22 @@ export class TimerRunner {
     const [nowMs, wallMs] = [clock.now(), clock.wall()]
     let best: { timer: Listed | undefined; inMs: number } = { timer: undefined, inMs: Number.POSITIVE_INFINITY }
     let isDue = false
+    const claimed: (number | undefined)[] = []
     for (const [name, lane] of this.agenda.lanes) {
       const { kind, othersMs, pausedUntilMs } = this.codes.get(name)!
       for (const timer of lane) {
         if (this.running.has(runningKeyOf(timer, kind))) continue
         if (!this.hasPlace(kind, timer)) break
-        const { atMs } = timer
+        const { atMs, share = this.options.share } = timer
         const lease = kind === 'actions' && atMs <= wallMs ? this.agenda.leases.get(timer.id) : undefined
         const { claim, seenMs } = lease && lease.key !== timer.key ? { claim: lease, seenMs: lease.seenMs } : timer
         const isClaimed = claim !== undefined && !this.isOwnFormer(claim.by)
         const freeInMs = isClaimed ? Math.max(seenMs, this.ableMs) + claimMs - nowMs : atMs - wallMs
+        if (isClaimed) claimed.push(share)
+        else if (kind === 'actions' && freeInMs <= 0 && this.options.admits?.(share) === false) {
+          if (admissionMs < best.inMs) best = { timer, inMs: admissionMs }
+          continue
+        }
         const turnInMs = delayMs === 0 ? freeInMs : Math.max(freeInMs, seenMs - nowMs, othersMs - nowMs) + delayMs
         const inMs = Math.max(turnInMs, pausedUntilMs - nowMs)
         isDue ||= isClaimed || freeInMs <= 0
@@ -278,7 +301,7 @@ export class TimerRunner {
         if (!isClaimed) break
       }
     }
-    return { ...best, isDue }
+    return { ...best, isDue, claimed }
   }
 
   /** Where a peer has one handle, a claim in its name that does not run is from an earlier life. */
@@ -313,7 +336,7 @@ export class TimerRunner {
         this.settle(timer, code, outcome)
         this.lookSoon()
       })
-    this.running.set(runningKeyOf(timer, kind), { ended, action })
+    this.running.set(runningKeyOf(timer, kind), { ended, action, share })
   }
 
   /** Unless it was postponed, the watch brings what has become of the row. */

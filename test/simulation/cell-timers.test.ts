@@ -36,3 +36,26 @@ it('TIME4: an action of a sleeping room runs on one host, and on another only if
   expect(calls).toMatchObject([{ n: 1 }, { n: 2 }, { n: 2, id }])
   expect(await cell.use(cell.running[0]!, 'hall', db => db.timers.list())).toEqual([])
 })
+
+it("FAIR1: the hosts of a cell together give one user's slow actions half of the places", async () => {
+  const started: string[] = []
+  const hook = (_: unknown, { room }: ActionContext) =>
+    new Promise<void>(resolve => void (started.push(room) && cell.cluster.world.after(40_000, 'hook', resolve)))
+  const cell: CellWorld = new CellWorld(1, {
+    rules: { version: 1, actions: { hook } },
+    sleepAfterMs: 1000,
+    limits: { awakeMax: 4 },
+    services: host => [roomTimers(host, () => new AbortController())],
+  })
+  const { machines } = await cell.start()
+  const rooms = ['a', 'b', 'c', 'd']
+  for (const [at, room] of rooms.entries()) {
+    await cell.cluster.run(machines[at % 3]!.host.create(room, { creator: 'bob' }))
+    await cell.use(machines[at % 3]!, room, db => db.transaction(tx => tx.schedule('hook')))
+    await cell.cluster.advance(2000)
+  }
+  await cell.cluster.advance(20_000)
+  expect(started).toEqual(['a', 'b'])
+  await cell.cluster.advance(120_000)
+  expect(started.toSorted()).toEqual(rooms)
+})

@@ -63,6 +63,33 @@ describe('timers of a host', () => {
     expect(machine.host.counters.wakes).toBe(0)
   })
 
+  it.each([6, 18])(
+    "FAIR1: a user's slow actions in %i rooms leave places to others, and each runs once",
+    async count => {
+      const started: string[] = []
+      const hook = (ms: number, { room }: ActionContext) =>
+        new Promise<void>(resolve => void (started.push(room) && cluster.world.after(ms, 'hook', resolve)))
+      const given = { rules: { version: 1, actions: { hook } }, limits: { awakeMax: 6 } }
+      const { cluster, machine, inRoom } = await hostWith(given)
+      const order = (timerShare: number, room: string, ms: number, afterMs = 0) =>
+        inRoom(tx => {
+          Object.assign((tx as unknown as CoreTransaction).defaults, { timerShare })
+          tx.schedule('hook', ms, { afterMs })
+        }, room)
+      const rooms = Array.from({ length: count }, (_, n) => `room${n}`)
+      for (const room of rooms) await cluster.run(machine.host.rooms.create(room))
+      await order(1, 'hall', 0, 30_000)
+      for (const room of rooms) await order(2, room, 100_000)
+      await order(1, rooms.at(-1)!, 0, 40_000)
+      await cluster.advance(60_000)
+      expect(started).toEqual([...rooms.slice(0, 3), 'hall', rooms.at(-1)])
+      expect(machine.host.counters.wakes).toBeLessThan(12 * count)
+      await cluster.advance(count * 50_000)
+      expect(started.toSorted()).toEqual([...rooms, 'hall', rooms.at(-1)].sort())
+      expect([machine.reports, machine.host.gauges()]).toMatchObject([[], { awake: 0, overdue: 0 }])
+    },
+  )
+
   it('reports a misspelt job once, however many rooms have it', async () => {
     const { cluster, machine, schedule } = await hostWith({})
     await cluster.run(machine.host.rooms.create('yard'))
