@@ -6,8 +6,10 @@ import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_proces
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import http from 'node:http'
 import net, { type AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
+import { text as textIn } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { createProgram } from '../../tools/cli/program.ts'
@@ -92,15 +94,53 @@ describe.runIf(isDeep)('the programs that read them', () => {
     return ports
   }
 
-  test('nginx -t', async ({ skip }) => {
+  /** With the line for a second cell. */
+  function nginxText(port: number, upstream = ''): string {
     // The paths that the system's nginx has built in need root.
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(one => `${one}_temp_path ${one};`)
-    const text = textOf('nginx.conf').replace(/^http {/m, `pid pid; http { access_log off; ${temporary.join(' ')}`)
-    const [port] = await freePorts(1)
-    // With the lines for a second cell.
-    const whole = text.replace('# ~^/rooms', '~^/rooms').replace('listen 8080', `listen 127.0.0.1:${port}`)
-    writeFileSync(folder.in('nginx.conf'), whole)
-    await run(find('nginx') ?? skip(), ['-t', '-p', folder.path, '-e', 'stderr', '-c', folder.in('nginx.conf')])
+    return textOf('nginx.conf')
+      .replace(/^http {/m, `pid pid; http { access_log off; ${temporary.join(' ')} ${upstream}`)
+      .replace('# ~^/rooms', '~^/rooms')
+      .replace('listen 8080', `listen 127.0.0.1:${port}`)
+  }
+  const nginxFlags = () => ['-p', folder.path, '-e', 'stderr', '-c', folder.in('nginx.conf')]
+
+  test('nginx -t', async ({ skip }) => {
+    writeFileSync(folder.in('nginx.conf'), nginxText((await freePorts(1))[0]!))
+    await run(find('nginx') ?? skip(), ['-t', ...nginxFlags()])
+  })
+
+  test('nginx sends each request once, to a ready host of its cell', async ({ skip }) => {
+    const nginx = find('nginx') ?? skip()
+    const [port, ...ports] = await freePorts(5)
+    const ready = new Set([1, 3])
+    const served: string[] = []
+    for (const [at, own] of ports.entries()) {
+      const server = http.createServer(async (request, response) => {
+        if (request.url === '/ready') return void response.writeHead(ready.has(at) ? 200 : 503).end()
+        served.push(`${at} ${request.url} ${await textIn(request)}`)
+        response.writeHead(request.url === '/busy' ? 503 : 200).end()
+      })
+      server.on('upgrade', (_, socket) => socket.end('HTTP/1.1 101 OK\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n'))
+      // The first host is down.
+      if (at > 0) await once(server.listen(own, '127.0.0.1'), 'listening')
+      onTestFinished(() => server.close().closeAllConnections())
+    }
+    const second = `upstream cell_2 { server 127.0.0.1:${ports[3]}; }`
+    const text = nginxText(port!, second).replace(/:(878\d)/g, (_, given) => `:${ports[given - 8787]}`)
+    writeFileSync(folder.in('nginx.conf'), text)
+    started(nginx, [...nginxFlags(), '-g', 'daemon off; master_process off;'])
+    const origin = `http://127.0.0.1:${port}`
+    await expect.poll(async () => (await fetch(`${origin}/metrics`)).status).toBe(404)
+    const post = async (path: string) => (await fetch(origin + path, { method: 'POST', body: 'x' })).status
+    const paths = ['/busy', '/busy', '/busy', '/rooms/a%20b?c=d', '/rooms/a', '/rooms/eu.a']
+    for (const path of paths) expect(await post(path)).toBe(path === '/busy' ? 503 : 200)
+    expect(served.splice(0)).toEqual(paths.map(path => `${path.includes('eu.') ? 3 : 1} ${path} x`))
+    await once(http.get(origin, { headers: { connection: 'upgrade', upgrade: 'x' } }), 'upgrade')
+    ready.clear()
+    expect([await post('/rooms/a'), served]).toEqual([503, []])
+    ready.add(2)
+    await expect.poll(() => post('/rooms/a'), { timeout: 20_000, interval: 250 }).toBe(200)
   })
 
   test('caddy validate', async ({ skip }) => {
