@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { absence, executableOf } from '../engines/driver/installed.ts'
+import { hasMinio, minioAbsence } from '../node/minio.ts'
 import { provideChromium, runJobs } from '../runner/jobs.mjs'
 import { type Job, listOf, planOf } from '../runner/plan.mjs'
 import { oneFailure } from '../runner/reports.mjs'
@@ -36,7 +37,9 @@ async function main(): Promise<void> {
     if (isNeeded && executableOf(engine) === undefined) return refuse(absence[engine])
   }
 
-  const resume = `To resume this soak, or to repeat its failed jobs, give the same options and --seed ${options.seed}.`
+  const needsMinio = due.some(({ files }) => files.some(({ path }) => path.includes('minio')))
+  const skipped = needsMinio && !hasMinio() ? `Note: ${minioAbsence}.\n` : ''
+  const resume = `${skipped}To resume this soak, or to repeat its failed jobs, give the same options and --seed ${options.seed}.`
   console.log(`${due.length} of ${jobs.length} jobs are left.\n${resume}`)
   if (due.some(job => job.playwright || job.vitest === 'package')) provideChromium()
   const builds = due.flatMap(({ needs = [] }) => needs)
