@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import type { HostDisk } from '../../../src/host/ports.ts'
+import { freeBytesOf } from '../free-space.ts'
 import { openDirectory } from '../storage/directory.ts'
 import { exists, storageError, systemCode, systemFiles } from '../storage/files.ts'
 import { takeLock } from '../storage/lock.ts'
@@ -58,9 +59,7 @@ export function hostDiskIn(dir: string): HostDisk {
 
 function freeBytesIn(dir: string): number {
   try {
-    const { blocks, bavail, bfree, bsize } = fs.statfsSync(dir)
-    // Some file systems report no sizes. Root may use the reserved blocks, too.
-    return blocks === 0 ? Number.POSITIVE_INFINITY : (process.getuid?.() === 0 ? bfree : bavail) * bsize
+    return freeBytesOf(dir, process.getuid?.() === 0)
   } catch {
     return Number.POSITIVE_INFINITY
   }

@@ -1,7 +1,8 @@
 /** A deletion must be written before it frees anything. This file keeps the space for that. */
 import { randomBytes } from 'node:crypto'
-import fs, { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { freeBytesOf } from '../free-space.ts'
 
 const mib = 2 ** 20
 /** A paused database continues only when its probe of 8 MiB fits. */
@@ -22,7 +23,7 @@ export class Reserve {
   }
 
   get isNeeded(): boolean {
-    return this.freeBytes() < reserveBytes.min
+    return freeBytesOf(this.dir) < reserveBytes.min
   }
 
   onStored(bytes: number): void {
@@ -46,7 +47,7 @@ export class Reserve {
     const unfinished = `${this.path}.new`
     try {
       rmSync(unfinished, { force: true })
-      const bytes = Math.min(reserveBytes.max, this.freeBytes() - mib)
+      const bytes = Math.min(reserveBytes.max, freeBytesOf(this.dir) - mib)
       if (bytes < reserveBytes.min) return
       // Also after a failure: under a quota, each write would otherwise fill the disk again.
       this.state = 'kept'
@@ -60,10 +61,5 @@ export class Reserve {
     } catch {
       // The database reports what is wrong with the disk.
     }
-  }
-
-  private freeBytes(): number {
-    const { bavail, bsize } = fs.statfsSync(this.dir)
-    return bavail * bsize
   }
 }
