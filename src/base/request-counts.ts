@@ -1,9 +1,17 @@
 /** Counts the requests of users by their outcomes and durations, for `/metrics`. */
-import type { ErrorCode } from './errors.ts'
+import type { Details } from './error-details.ts'
+import { type ErrorCode, errorCodes } from './errors.ts'
 
 export type RequestKind = 'connect' | 'read' | 'write' | 'call'
-/** Only its first call counts. */
-export type EndRequest = (outcome: 'ok' | ErrorCode) => void
+/** Only its first outcome counts. A limit always does, because it may end a connection later. */
+export type EndRequest = (outcome: 'ok' | ErrorCode, details?: Details) => void
+
+/**
+ * The limits that the details of an error can name, and that no room or listener counts itself.
+ * The other two in `refusals` share their names with such limits, and are counted where they apply.
+ */
+const userLimits = `requestsPerSecond requestsBurst messageBytes valueBytes bytesPerSecond bytesPerDay watches snapshots
+  ruleMs busyMsPerSecond handshakesPerSecond memoryBytes writesInFlight presence renewals`.split(/\s+/)
 
 /** The upper bounds of the buckets, in seconds. */
 export const durationBounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const
@@ -18,6 +26,12 @@ export interface RequestSeries {
 }
 
 export class RequestCounts {
+  /** By the name of the limit. */
+  readonly refusals: Record<string, number> & Record<'writesPerSecond' | 'linksPerAddress', number> = {
+    ...Object.fromEntries(userLimits.map(limit => [limit, 0])),
+    writesPerSecond: 0,
+    linksPerAddress: 0,
+  }
   private readonly clock: { wall(): number }
   private readonly byLabels = new Map<string, RequestSeries>()
 
@@ -25,7 +39,8 @@ export class RequestCounts {
   constructor(clock: { wall(): number }) {
     this.clock = clock
     // A rate needs its series from before the first request.
-    for (const kind of ['connect', 'read', 'write', 'call'] as const) this.seriesOf(kind, 'ok')
+    for (const kind of ['connect', 'read', 'write', 'call'] as const)
+      for (const outcome of ['ok', ...errorCodes]) this.seriesOf(kind, outcome)
   }
 
   get series(): readonly Readonly<RequestSeries>[] {
@@ -34,7 +49,8 @@ export class RequestCounts {
 
   begin(kind: RequestKind): EndRequest {
     let beganMs: number | undefined = this.clock.wall()
-    return outcome => {
+    return (outcome, { limit = '' } = {}) => {
+      if (userLimits.includes(limit)) this.refusals[limit]!++
       if (beganMs === undefined) return
       const seconds = Math.max(0, this.clock.wall() - beganMs) / 1000
       beganMs = undefined

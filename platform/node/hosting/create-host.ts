@@ -255,8 +255,9 @@ export async function createHost(options: HostOptions): Promise<Host> {
     takeOverBackup: () => core.takeOverBackup(),
     stats: () => {
       const { counters } = core
-      const { links, linksPerAddress } = front.guestListener.refused
-      const refusals = { ...counters.refusals, links: counters.refusals['links']! + links, linksPerAddress }
+      const refusals: Record<string, number> = {}
+      for (const counts of [counters.refusals, front.guestListener.refused, requestCounts.refusals])
+        for (const [limit, count] of Object.entries(counts)) refusals[limit] = (refusals[limit] ?? 0) + count
       const backup = core.backups?.stats()
       return { ready: core.servesUsers, cell: core.cell.stats(), backup, ...core.gauges(), ...counters, refusals }
     },

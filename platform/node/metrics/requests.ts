@@ -8,6 +8,8 @@ export function addRequestCounts(text: MetricsText, series: readonly Readonly<Re
   const name = 'request_duration_seconds'
   text.describe(name, ['histogram', 'Time from reading a request until its answer.'])
   for (const { labels, buckets, count, sum } of series) {
+    // Empty histograms of all errors would add over a thousand series.
+    if (count === 0 && labels.outcome !== 'ok') continue
     for (const [at, le] of [...durationBounds, '+Inf'].entries())
       text.sample(`${name}_bucket`, { ...labels, le }, buckets[at] ?? count)
     text.sample(`${name}_sum`, labels, sum)

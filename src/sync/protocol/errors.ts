@@ -32,6 +32,10 @@ export function limited(limit: string, meaning: string, remedy?: string): ForGue
   return new ForGuest(withDetails(new HarmonyError('TIMEOUT', message), { limit }))
 }
 
+/** A request exceeds a limit of size, so a repetition fails, too. */
+export const overSize = (limit: string, message: string): ForGuest =>
+  new ForGuest(withDetails(new HarmonyError('TOO_LARGE', message), { limit }))
+
 export const overLimit = (name: string, meaning: string): ForGuest =>
   limited(name, `too much at once: ${meaning}`, 'wait a moment, then retry')
 

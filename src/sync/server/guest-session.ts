@@ -280,7 +280,7 @@ export class GuestSession implements Inside, Session {
     if (this.isFormer) return this.end()
     if (message.type === 'welcome' || message.type === 'answer') this.tellAncestry()
     if (message.type === 'welcome') this.entrant.endConnect?.('ok')
-    else if (message.type === 'refused') this.entrant.endConnect?.(message.code)
+    else if (message.type === 'refused') this.entrant.endConnect?.(message.code, message.details)
     const { requests } = this.state
     const { limits, clock } = requests?.host ?? this.host
     const bytes = this.transport.send(negotiated(message, this.entrant.requested))

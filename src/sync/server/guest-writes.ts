@@ -24,7 +24,7 @@ import { parseBuiltIn } from '../../drafts/format/built-in.ts'
 import type { Inserted } from '../../drafts/life/claims.ts'
 import type { Clock } from '../../platform.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
-import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
+import { errorAnswer, ForGuest, overLimit, overSize } from '../protocol/errors.ts'
 import { refusesDraft } from '../protocol/pipelining.ts'
 import { returnCall } from '../protocol/replicated-rows.ts'
 import { type CallRequest, idempotencyKeyIn, isDraft, type WriteRequest } from '../protocol/requests.ts'
@@ -476,7 +476,7 @@ const hasLongValue = ({ ops }: WriteRequest, { valueBytes }: GuestLimits): boole
 function tooLong({ valueBytes }: GuestLimits): ForGuest {
   const advice = 'store less, or raise it in guests.limits or members.limits of the rules'
   const message = `this user writes values of at most ${valueBytes} bytes (limit valueBytes); ${advice}`
-  return new ForGuest(new HarmonyError('TOO_LARGE', message))
+  return overSize('valueBytes', message)
 }
 
 const concernsRows = ({ ops, checks, ranges }: WriteRequest): boolean =>

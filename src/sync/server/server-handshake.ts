@@ -232,7 +232,7 @@ export class ServerHandshake {
     const { state } = this
     if (state.type === 'inside') return state.session.refuse(error)
     // Until its proof has arrived, the guest may be of any release.
-    this.send(negotiated(refusedMessage(error, this.gateway.report), state.type === 'entering' ? state.requested : {}))
+    this.send(refusedMessage(error, this.gateway.report), state.type === 'entering' ? state.requested : {})
     this.end()
   }
 
@@ -241,8 +241,8 @@ export class ServerHandshake {
     this.end()
   }
 
-  private send(message: HostMessage): void {
-    if (message.type === 'refused') this.endConnect(message.code)
-    if (this.state.type !== 'over') this.link.send(encodeHostMessage(message), () => {})
+  private send(message: HostMessage, requested: HandshakeOptions = {}): void {
+    if (message.type === 'refused') this.endConnect(message.code, message.details)
+    if (this.state.type !== 'over') this.link.send(encodeHostMessage(negotiated(message, requested)), () => {})
   }
 }

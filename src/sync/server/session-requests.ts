@@ -457,9 +457,9 @@ export class SessionRequests {
 
   private writeOverload(nowMs: number): ForGuest | undefined {
     const { writesPerSecond, writesBurst } = this.host.limits
-    return this.quota.writes.take(nowMs)
-      ? undefined
-      : overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
+    if (this.quota.writes.take(nowMs)) return undefined
+    this.host.requestCounts.refusals.writesPerSecond++
+    return overLimit('writesPerSecond', `a guest has ${writesPerSecond} writes a second, ${writesBurst} in a burst`)
   }
 
   /** @param isPaced As in `StreamHost.overload`. */
@@ -515,7 +515,8 @@ export class SessionRequests {
       // Reads that came at once have all passed the limit before the first answer was counted.
       const refusal = ofReads.includes(answer.type) ? this.bytesOverload() : undefined
       const sent = refusal === undefined ? answer : errorAnswer(refusal, this.host.report)
-      this.unanswered.get(number)?.(sent.type === 'error' ? sent.code : 'ok')
+      const error = sent.type === 'error' ? sent : undefined
+      this.unanswered.get(number)?.(error?.code ?? 'ok', error?.details)
       this.unanswered.delete(number)
       return sent
     }

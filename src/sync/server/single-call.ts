@@ -12,7 +12,7 @@ import { decodeArgument, encodeArgument } from '../../drafts/format/arguments.ts
 import { guestProtocolVersion } from '../../mesh/guest-handshake.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { type Answer, decodeHostMessage } from '../protocol/answers.ts'
-import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
+import { errorAnswer, ForGuest, overLimit, overSize } from '../protocol/errors.ts'
 import { callNameLengthMax, encodeRequest } from '../protocol/requests.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
 import { userOf } from './fair/tenants.ts'
@@ -43,7 +43,8 @@ export type CallOutcome = { readonly type: 'result'; readonly version: string; r
 export async function singleCall(gateway: GuestGateway, to: Destination, call: SingleCall): Promise<CallOutcome> {
   const end = gateway.requestCounts.begin('call')
   const outcome = await attempt(gateway, to, call)
-  end(outcome.type === 'error' ? outcome.code : 'ok')
+  if (outcome.type === 'error') end(outcome.code, outcome.details)
+  else end('ok')
   return outcome
 }
 
@@ -63,8 +64,10 @@ async function attempt(gateway: GuestGateway, to: Destination, call: SingleCall)
     const { who, signed, tenant } = await gateway.identify(to, address, visitor, token)
     if (digest !== undefined) tenants.noteAccepted(digest, who.id)
     // Calls that wait for each other must leave connections to the other users of their address.
-    if (signed !== undefined && singleCalls.amountOf(userOf(tenant)) >= limits.linksPerAddress / 2)
+    if (signed !== undefined && singleCalls.amountOf(userOf(tenant)) >= limits.linksPerAddress / 2) {
+      gateway.requestCounts.refusals.linksPerAddress++
       throw overLimit('linksPerAddress', 'the calls of a user take at most half of the connections of an address')
+    }
     const account = signed === undefined ? `visitor:${digestOf('address', address)}` : who.id
     const entrant = {
       who,
@@ -150,8 +153,8 @@ export const refusal = (code: HarmonyError['code'], message: string): ForGuest =
   new ForGuest(new HarmonyError(code, message))
 
 export const tooLarge = (bytes: number): ForGuest =>
-  refusal(
-    'TOO_LARGE',
+  overSize(
+    'messageBytes',
     `a request has at most ${bytes} bytes (limit messageBytes); send less, or raise it in guests.limits or members.limits of the rules`,
   )
 

@@ -15,7 +15,7 @@ import { blockedRow } from '../../database/guest-access.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Inserted } from '../../drafts/life/claims.ts'
 import type { Clock } from '../../platform.ts'
-import { ForGuest, limited } from '../protocol/errors.ts'
+import { ForGuest, limited, overSize } from '../protocol/errors.ts'
 import { type Sequence, writeWindowOf } from '../protocol/pipelining.ts'
 import { type CallRequest, isDraft, visitorName, type WriteRequest } from '../protocol/requests.ts'
 import type { GuestLimits } from '../rules/limits.ts'
@@ -290,7 +290,7 @@ function usedUp({ bytesPerDay }: GuestLimits): ForGuest {
 
 /** It would not fit on any other day either, and drafts behind it would wait for ever. */
 const tooLarge = ({ bytesPerDay }: GuestLimits): ForGuest =>
-  new ForGuest(new HarmonyError('TOO_LARGE', `a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay)`))
+  overSize('bytesPerDay', `a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay)`)
 
 export const blockedGuest = (): ForGuest =>
   new ForGuest(new HarmonyError('UNAUTHORIZED', 'your access has been blocked; sign in again'))
