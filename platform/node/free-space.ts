@@ -1,4 +1,4 @@
-/** The free space of a file system. */
+/** Tells hosts and witnesses how many bytes are free on the file system of their directory. */
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 
