@@ -40,7 +40,7 @@ it('TIME4: an action of a sleeping room runs on one host, and on another only if
 it("FAIR1: the hosts of a cell together give one user's slow actions half of the places", async () => {
   const started: string[] = []
   const hook = (_: unknown, { room }: ActionContext) =>
-    new Promise<void>(resolve => void (started.push(room) && cell.cluster.world.after(40_000, 'hook', resolve)))
+    new Promise<void>(resolve => void (started.push(room!) && cell.cluster.world.after(40_000, 'hook', resolve)))
   const cell: CellWorld = new CellWorld(1, {
     rules: { version: 1, actions: { hook } },
     sleepAfterMs: 1000,

@@ -68,7 +68,7 @@ describe('timers of a host', () => {
     async count => {
       const started: string[] = []
       const hook = (ms: number, { room }: ActionContext) =>
-        new Promise<void>(resolve => void (started.push(room) && cluster.world.after(ms, 'hook', resolve)))
+        new Promise<void>(resolve => void (started.push(room!) && cluster.world.after(ms, 'hook', resolve)))
       const given = { rules: { version: 1, actions: { hook } }, limits: { awakeMax: 6 } }
       const { cluster, machine, inRoom } = await hostWith(given)
       const order = (timerShare: number, room: string, ms: number, afterMs = 0) =>
