@@ -182,6 +182,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
   /** @throws VALIDATION for an unknown total or wrong values, and as `Transaction.get`. */
   async total(name: string, values?: readonly unknown[], options?: Options): Promise<number | bigint> {
     const asked = askedOf(this.definition, name, values)
+    this.part.access.defaults?.defaults.onLookup?.(this.definition.name, { total: name, values })
     return this.read(options, state => totalOf(state, asked))
   }
 
@@ -290,6 +291,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     options: Options | undefined,
   ): Promise<T> {
     const { definition, part } = this
+    part.access.defaults?.defaults.onLookup?.(definition.name, { query: given })
     return this.read(options, state =>
       part.access.isSnapshot
         ? run(state, definition, given)

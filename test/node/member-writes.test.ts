@@ -85,8 +85,8 @@ test.each<[object, RegExp[]]>([
   [{ members: {}, collections: {}, write: { all } }, []],
   [{ members: {} }, [/^harmonydb host: .* all keys outside \["like"\], and all documents of "roles"\./]],
   [{ members: {}, write: { all } }, [/^Error: .* write all documents of "roles", "notes"\./]],
-  [{ read: () => [] }, [/^harmonydb host: .*"read" does not bind members/]],
-  [{ members: {}, collections: {}, write: { all }, read: () => [] }, [/^harmonydb host: .*"read" does not bind/]],
+  [{ read: () => [] }, []],
+  [{ members: {}, collections: {}, write: { all }, read: () => [] }, []],
 ])('with %j, a host warns once of %s', async (more, expected) => {
   const reports: string[] = []
   const warn = vi.spyOn(console, 'warn').mockImplementation(line => reports.push(line))

@@ -94,13 +94,73 @@ test('a limit holds when the transaction has no room for the reads of the second
   await expect(db.collections.loans.insertMany(loansOf(200))).rejects.toMatchObject({ code: 'TOO_LARGE' })
 })
 
-test('a write may remove the right that allows it, with one warning', async () => {
+test('a write may remove the right that allows it', async () => {
   const { db, room, errors } = await start(async (_, __, read) => (await count(read)) > 0)
   await room.collections.loans.putMany([...loansOf(3, 'bob'), ...loansOf(1)])
   await db.transaction(async tx => {
     for (const id of upTo(3)) await tx.collections.loans.delete(id)
   })
+  expect(errors).toEqual([])
+})
+
+test('a rule that uses read.after is judged before the write, with one warning', async () => {
+  const { db, errors } = await start(async (_, __, read) => !(await read.after('closed')) && (await count(read)) < 3)
+  await db.collections.loans.insertMany(loansOf(5))
   expect(errors).toEqual([expect.stringMatching(/"loans" counts.*change\.all/)])
+})
+
+test('a minimum of keys holds, and a later operation on a key stays the later one', async () => {
+  const values = async (read: RuleRead) => (await read.scan({ prefix: ['open'] }).toArray()).map(({ value }) => value)
+  const allow: WriteRule['allow'] = async (_, { type, value }, read) =>
+    type === 'delete' ? (await values(read)).length > 1 : !(await values(read)).includes(value)
+  const rules = { version: 1, write: { keys: { prefix: [], allow } } }
+  const state = upTo(2).map(i => [['open', i], i] as const)
+  const put = (at: number, value: number) => ({ type: 'put', key: ['open', at], value }) as const
+  for (const write of [state.map(([key]) => ({ type: 'delete', key }) as const), [put(0, 5), put(1, 7), put(0, 7)]])
+    expect((await testRules(rules, { who: 'ada', state, write })).allowed).toBe(false)
+})
+
+describe('a project with its memberships', () => {
+  const team = {
+    projects: collection({ schema: z.object({ id: z.string() }), key: 'id' }),
+    seats: collection({
+      schema: z.object({ id: z.string(), project: z.string(), chair: z.boolean().optional() }),
+      key: 'id',
+      indexes: { oneChair: { on: ['chair'], unique: true } },
+      references: { project: 'projects' },
+    }),
+  }
+
+  async function startTeam() {
+    const allow: WriteRule['allow'] = async (who, _, { collections: { seats, projects } }) =>
+      (await seats!.count({ where: { id: who.id, chair: true } })) > 0 && (await projects!.count()) > 0
+    const write = { projects: { collection: 'projects', allow }, seats: { collection: 'seats', allow } }
+    const started = await start(allow, { collections: team, write, read: () => ({ projects: true, seats: true }) })
+    const [db, room] = [started.db, started.room] as unknown as [Database<typeof team>, Database<typeof team>]
+    await room.collections.projects.put({ id: 'p' })
+    await room.collections.seats.put({ id: 'app:ada', project: 'p', chair: true })
+    await room.collections.seats.put({ id: 'app:bob', project: 'p' })
+    return { db, errors: started.errors }
+  }
+
+  test('can be deleted, although no order of single writes can', async () => {
+    const { db, errors } = await startTeam()
+    await db.transaction(async ({ collections: { seats, projects } }) => {
+      await seats.deleteMany({})
+      await projects.delete('p')
+    })
+    expect([await db.collections.projects.count(), errors]).toEqual([0, []])
+  })
+
+  test('can be handed over, although the other order breaks a reference and a unique value', async () => {
+    const { db, errors } = await startTeam()
+    await db.transaction(async ({ collections: { seats, projects } }) => {
+      await projects.insert({ id: 'q' })
+      await seats.put({ id: 'app:ada', project: 'p' })
+      await seats.put({ id: 'app:bob', project: 'q', chair: true })
+    })
+    expect([(await db.collections.seats.get('app:bob'))?.chair, errors]).toEqual([true, []])
+  })
 })
 
 test('a guest with thousands of rights has each of them, and no other', async () => {

@@ -82,6 +82,9 @@ export interface AuthorCheck {
   assertMigrated(): Promise<void>
 }
 
+/** The arguments of a query or a total, as the app has passed them. */
+export type Lookup = { readonly query: unknown } | { readonly total: unknown; readonly values: unknown }
+
 export class TransactionDefaults {
   /** The defaults of an earlier run. Set them before the first write. */
   earlier: readonly FilledDefaults[] = []
@@ -89,6 +92,8 @@ export class TransactionDefaults {
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
   /** Hears of the document of each insert and put. */
   onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
+  /** Sees each query and total of a server function, and may throw (U17). */
+  declare onLookup: ((collection: string, lookup: Lookup) => void) | undefined
   /** Set if a page with other schemas may have called the function. */
   author: AuthorCheck | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */

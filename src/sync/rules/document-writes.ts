@@ -28,6 +28,7 @@ import { isCatalog, isRow } from '../protocol/rows.ts'
 import type { Found } from './conditions.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { ReadRights } from './read-rights.ts'
+import type { ReplayedOp } from './replay-state.ts'
 import { RuleCrash } from './rule-crash.ts'
 import type { Change } from './rules.ts'
 
@@ -82,8 +83,6 @@ export class DocumentWrites {
   private readonly ops: DocumentOp[] = []
   /** By the text of the row. */
   private readonly last = new Map<string, DocumentOp>()
-  /** The position of the first operation, by collection. */
-  private readonly firstIn = new Map<string, number>()
   private readonly outcomes = new Map<DocumentOp, Soon<Outcome>>()
   /** The refusal for a stored document that a rule has asked for in vain. */
   private unmigrated: ForGuest | undefined
@@ -120,7 +119,6 @@ export class DocumentWrites {
       // The rights of a guest to read it follow from fields that may have lost their meaning.
       if (stored instanceof ForGuest && !isMember) throw stored
       const op = { definition, id, row, previous, stored, isSeen: seen.has(text) }
-      if (!this.firstIn.has(definition.name)) this.firstIn.set(definition.name, this.ops.length)
       this.ops.push(op)
       this.last.set(text, op)
     }
@@ -176,13 +174,13 @@ export class DocumentWrites {
 
   /** Call it after `validate`. @throws ForGuest, and the errors of the database. */
   async write(): Promise<void> {
-    for (const position of this.ops.keys()) await this.writeOne(this.tx, position)
+    for (const position of this.ops.keys()) await this.writeOne(position)
   }
 
-  async writeOne(tx: CoreTransaction, position: number): Promise<void> {
+  private async writeOne(position: number): Promise<void> {
     await this.pause()
     const op = this.ops[position]!
-    const documents = documentsOf(tx, op.definition)
+    const documents = documentsOf(this.tx, op.definition)
     try {
       await (op.row.type === 'delete' ? this.delete(documents, position) : this.store(documents, position))
     } catch (error) {
@@ -226,8 +224,9 @@ export class DocumentWrites {
     }
   }
 
-  changesBefore(position: number, collection: string): boolean {
-    return (this.firstIn.get(collection) ?? position) < position
+  /** For a replay. Call it after `validate`. */
+  get validated(): readonly ReplayedOp[] {
+    return this.ops.map(op => ({ row: op.row, definition: op.definition, document: this.after(op) }))
   }
 
   /** The references that this write adds to the collection. Call it after `validate`. */

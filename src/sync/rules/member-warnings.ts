@@ -10,7 +10,7 @@ export interface MemberWarning {
 }
 
 /** @param rules Checked. */
-export function* memberWarnings({ access, read, write, collections, members }: Rules): Iterable<MemberWarning> {
+export function* memberWarnings({ access, write, collections, members }: Rules): Iterable<MemberWarning> {
   if (access === undefined) return
   const rules = Object.values(write ?? {})
   const prefixes = rules.flatMap(({ prefix }) => (prefix === undefined ? [] : [prefixBytes(prefix, 'prefix')]))
@@ -27,10 +27,4 @@ export function* memberWarnings({ access, read, write, collections, members }: R
       isLikelyMistake: coversAllKeys && members?.write === undefined,
     }
   }
-  if (read !== undefined)
-    yield {
-      message: `WARNING: the rule "read" does not bind members: each has a copy of the whole room. That is fine if "access" returns 'guest' for all users who may read only a part.`,
-      // It is right for the guests of the same room.
-      isLikelyMistake: false,
-    }
 }

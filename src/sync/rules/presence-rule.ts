@@ -9,7 +9,6 @@ import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { invalid, shown } from '../../core-ports/options.ts'
 import { whoBytesMax } from '../../presence/limits.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
-import { inTime } from './in-time.ts'
 import { ReadRights } from './read-rights.ts'
 import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
 import { RuleCrash } from './rule-crash.ts'
@@ -38,13 +37,13 @@ export class PresenceRule {
 
   /** @param isRetry It has failed with the same data before, which the operator was told. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
-    const { rules, limits, clock, report, collectionsIn } = this.host
+    const { rules, limits, report, collectionsIn } = this.host
     const { presence } = rules
     try {
       if (typeof presence !== 'function') return this.rightsOf(who, presence)
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const ask = async () => presence(who, reader, this.access)
-      return this.rightsOf(who, await inTime(clock, limits.ruleMs, 'the rule "presence"', ask))
+      const ask = (user: Who) => presence(user, reader, this.access)
+      return this.rightsOf(who, await reader.run(this.host, 'presence', who, ask))
     } catch (error) {
       const isLate = error instanceof ForGuest
       if (!isRetry) report(isLate ? error : new RuleCrash('the rule "presence" has failed', error, who.id))

@@ -9,7 +9,6 @@ import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'
-import { inTime } from './in-time.ts'
 import { MemberRights } from './member-rights.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
@@ -73,14 +72,14 @@ export class ReadRule {
 
   /** @param isRetry It has failed with the same data before, which the operator was told. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
-    const { rules, limits, documents, clock, report, collectionsIn } = this.host
+    const { rules, limits, documents, report, collectionsIn } = this.host
     const access = rules.access === undefined ? 'guest' : await this.access(who, state, isRetry).catch(rethrowDamage)
     if (access !== 'guest')
       return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
     if (rules.read === undefined) return noRights
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const given = await inTime(clock, limits.ruleMs, 'the rule "read"', async () => rules.read?.(who, reader))
+      const given = await reader.run(this.host, 'read', who, user => rules.read?.(user, reader))
       const rights = new ReadRights(given, documents)
       if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
       return rights
@@ -110,11 +109,11 @@ export class ReadRule {
   }
 
   private async access(who: Who, state: Reader, isRetry: boolean): Promise<Access> {
-    const { rules, limits, clock, report, collectionsIn } = this.host
+    const { rules, limits, report, collectionsIn } = this.host
     if (rules.access === undefined) return 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const access = await inTime(clock, limits.ruleMs, 'the rule "access"', async () => rules.access?.(who, reader))
+      const access = await reader.run(this.host, 'access', who, user => rules.access?.(user, reader))
       if (access === 'member' || access === 'guest' || access === false) return access
       throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
     } catch (error) {

@@ -1,65 +1,113 @@
 /**
  * Rules read the state before a write, so each of ten inserts would pass a limit of three. A replay
- * applies the operations one by one, in a transaction that is never committed. Rules that count
- * run again there.
+ * applies the operations one by one, in a transaction that is never committed. A rule runs again
+ * there if it has queried what another operation of the write changes.
  *
- * U16  A replay allows nothing. It refuses only what single writes in the same order could not do
- *      either, and only if a count has grown: a write may remove the role that allows it.
+ * U16  A replay allows nothing. It refuses a write that fails in the given order, and also with the
+ *      refused operations first: a write may remove the role that allows it. A deletion that is
+ *      refused only for deletions in another collection passes, because no order may exist for a
+ *      project and its memberships.
  */
 import { isInRange } from '../../base/bytes.ts'
-import { encodeRange } from '../../core-ports/encoding/range.ts'
-import { readDefaults } from '../../core-ports/options.ts'
-import { onlyOf } from '../../core-ports/own-row.ts'
-import type { CoreOp } from '../../core-ports/ports.ts'
+import { keyText } from '../../base/key-map.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import type { DocumentWrites } from './document-writes.ts'
-import type { Count } from './rule-reader.ts'
+import { type ReplayedOp, ReplayState } from './replay-state.ts'
+import type { Queried } from './rule-reader.ts'
+
+export interface Step extends ReplayedOp {
+  /** Its collection. For a key, its rule stands for that. */
+  readonly group: string
+  /** By the run of its rule. Empty if the rule must not run again. */
+  readonly queried: readonly Queried[]
+}
+
+export interface ReplayHost<Refusal> {
+  readonly pause: () => Promise<void>
+  readonly dryRun: (work: (tx: CoreTransaction) => Promise<void>) => Promise<void>
+  /** Returns a function that runs the rule of a step in this transaction. */
+  readonly judgeIn: (tx: CoreTransaction) => (position: number) => Promise<Refusal | undefined>
+}
 
 /** Positions are those in `change.all`: first the keys, then the documents. */
-export class Replay {
-  private readonly ops: readonly CoreOp[]
-  private readonly documents: DocumentWrites | undefined
-  /** Keys that were absent before. */
-  private readonly created: Uint8Array[] = []
-  private applied = 0
+export class Replay<Refusal extends { readonly reason: string | undefined }> {
+  private readonly steps: readonly Step[]
+  private readonly host: ReplayHost<Refusal>
 
-  constructor(ops: readonly CoreOp[], documents: DocumentWrites | undefined) {
-    this.ops = ops
-    this.documents = documents
+  constructor(steps: readonly Step[], host: ReplayHost<Refusal>) {
+    this.steps = steps
+    this.host = host
   }
 
-  /** Whether an operation before this position can change the count. */
-  affects(count: Count, position: number): boolean {
-    const { ops, documents } = this
-    if (count.type !== 'scan') return documents?.changesBefore(position - ops.length, count.collection) === true
-    const range = encodeRange(count.range)
-    return ops.some(({ key }, i) => i < position && isInRange(key, range))
+  /** The refusals that count, by position. */
+  async refusals(): Promise<ReadonlyMap<number, Refusal>> {
+    const given = [...this.steps.keys()]
+    const outdated = this.outdated()
+    const first = await this.refusedIn(given, outdated)
+    if (first.size === 0) return first
+    const second = await this.refusedIn(this.withFirst([...first.keys()]), outdated)
+    // The caller knows only the given order, but a removed role there is not the real reason.
+    const reasons = new Set([...second.values()].map(({ reason }) => reason))
+    const confirmed = [...first].filter(([, { reason }]) => reasons.has(reason))
+    return confirmed.length > 0 ? new Map(confirmed) : second
   }
 
-  /** Applies the operations before this position. @throws As `DocumentWrites.write`. */
-  async advance(tx: CoreTransaction, position: number): Promise<void> {
-    for (; this.applied < position; this.applied++) {
-      const op = this.ops[this.applied]
-      if (op === undefined) {
-        await this.documents?.writeOne(tx, this.applied - this.ops.length)
-        continue
-      }
-      if (op.type === 'put' && onlyOf(await tx.entriesOf([op.key], readDefaults, undefined)) === undefined)
-        this.created.push(op.key)
-      tx.change(op)
+  /** The steps whose rule has queried what another step changes. */
+  private outdated(): ReadonlySet<number> {
+    const keys = this.steps.filter(({ definition }) => definition === undefined)
+    const documents = new Map<string, Step[]>()
+    for (const step of this.steps) {
+      const name = step.definition?.name
+      // Of two steps, one is always another.
+      if (name !== undefined) documents.set(name, [step, ...(documents.get(name) ?? [])].slice(0, 2))
     }
+    const isOutdated = (own: Step): boolean =>
+      own.queried.some(one =>
+        typeof one === 'string'
+          ? documents.get(one)?.some(step => step !== own)
+          : keys.some(step => step !== own && isInRange(step.row.key, one)),
+      )
+    return new Set(this.steps.flatMap((step, i) => (isOutdated(step) ? i : [])))
   }
 
-  /** Compares two runs of a rule. A total may be a balance, so it counts in both directions. */
-  hasGrown(before: readonly Count[], now: readonly Count[]): boolean {
-    return before.some((count, i) => {
-      if (count.type === 'scan') {
-        const range = encodeRange(count.range)
-        return this.created.some(key => isInRange(key, range))
+  /** The steps on one key keep their order, so that the replay ends in the state of the write. */
+  private withFirst(refused: readonly number[]): number[] {
+    const textAt = (i: number): string => keyText(this.steps[i]!.row.key)
+    const lastRefused = new Map(refused.map(i => [textAt(i), i]))
+    const isMoved = (i: number): boolean => i <= (lastRefused.get(textAt(i)) ?? -1)
+    const given = [...this.steps.keys()]
+    return [...given.filter(isMoved), ...given.filter(i => !isMoved(i))]
+  }
+
+  private async refusedIn(order: readonly number[], judged: ReadonlySet<number>): Promise<Map<number, Refusal>> {
+    const refused = await this.play(order, judged)
+    const deletes = (i: number): boolean => this.steps[i]!.row.type === 'delete'
+    const groupAt = (i: number): string => this.steps[i]!.group
+    const deletions = [...refused.keys()].filter(deletes)
+    for (const group of new Set(deletions.map(groupAt))) {
+      const kept = order.filter(i => !deletes(i) || groupAt(i) === group)
+      if (kept.length === order.length) continue
+      const own = new Set(deletions.filter(i => groupAt(i) === group))
+      const still = await this.play(kept, own)
+      for (const i of own) if (!still.has(i)) refused.delete(i)
+    }
+    return refused
+  }
+
+  private async play(order: readonly number[], judged: ReadonlySet<number>): Promise<Map<number, Refusal>> {
+    const refused = new Map<number, Refusal>()
+    // The rules have allowed the first step in this very state.
+    const last = order.findLastIndex(i => judged.has(i))
+    if (last < 1) return refused
+    await this.host.dryRun(async tx => {
+      const [state, judge] = [new ReplayState(tx), this.host.judgeIn(tx)]
+      for (let at = 1; at <= last; at++) {
+        await this.host.pause()
+        await state.apply(this.steps[order[at - 1]!]!)
+        const position = order[at]!
+        const refusal = judged.has(position) ? await judge(position) : undefined
+        if (refusal !== undefined) refused.set(position, refusal)
       }
-      const later = now[i]
-      if (later?.type !== count.type || later.collection !== count.collection) return false
-      return count.type === 'total' ? later.amount !== count.amount : later.amount > count.amount
     })
+    return refused
   }
 }

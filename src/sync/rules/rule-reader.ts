@@ -1,8 +1,13 @@
 /** What a rule reads the database with. It counts, because rules run for each guest. */
 
-import type { Entry, Key, KeyPart, Range, Reader, ReadOptions, Scan, ScanOptions } from '../../api/types.ts'
+import type { Entry, Key, KeyPart, Range, Reader, ReadOptions, Scan, ScanOptions, Who } from '../../api/types.ts'
+import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { RuleState } from './rules.ts'
+import { encodeRange } from '../../core-ports/encoding/range.ts'
+import type { Lookup } from '../../database/transaction/defaults.ts'
+import { ClaimGuard } from './claim-guard.ts'
+import { inTime } from './in-time.ts'
+import type { RuleState, RulesHost } from './rules.ts'
 
 /** Gives the collections in a state. */
 export type CollectionsIn = (state: Reader) => object
@@ -12,10 +17,8 @@ const ownCollections: CollectionsIn = state => (state as Partial<RuleState>).col
 /** A rule has no use for the other options of a read. */
 const including = (options: object | undefined): object => ({ include: Object(options).include })
 
-/** A read whose result depends on how many keys or documents there are. */
-export type Count =
-  | { readonly type: 'scan'; readonly range: Range | undefined }
-  | { readonly type: 'query' | 'total'; readonly collection: string; amount: number | bigint }
+/** What a query, a total or a scan depends on: the name of a collection, or a range of keys. */
+export type Queried = string | ByteRange
 
 export class RuleReader implements RuleState {
   private readonly reader: Reader
@@ -26,13 +29,22 @@ export class RuleReader implements RuleState {
   private queries = 0
   /** So far. */
   readonly reads: (Key | Range)[] = []
-  /** In the order of the calls. */
-  readonly counts: Count[] = []
+  readonly queried: Queried[] = []
+  /** Of the current run. */
+  private guard: ClaimGuard | undefined
 
   constructor(reader: Reader, max: number, collectionsIn = ownCollections) {
     this.reader = reader
     this.max = max
     this.collectionsIn = collectionsIn
+  }
+
+  /** Runs a rule with this reader. @throws What it throws, and ForGuest if it is slow. */
+  run(host: RulesHost, name: string, who: Who, rule: (who: Who) => unknown): Promise<unknown> {
+    const what = `the rule "${name}"`
+    const guard = new ClaimGuard(host, what)
+    this.guard = guard
+    return inTime(host.clock, host.limits.ruleMs, what, () => guard.run(who, rule))
   }
 
   /** Only their reads, also if the state is a transaction. */
@@ -42,16 +54,10 @@ export class RuleReader implements RuleState {
       this.add()
       return read()
     }
-    const measured = async <T extends number | bigint | readonly unknown[]>(
-      type: 'query' | 'total',
-      collection: string,
-      read: () => Promise<T>,
-    ): Promise<T> => {
-      const count: Count = { type, collection, amount: 0 }
-      this.counts.push(count)
-      const result = await counting(1, read)
-      count.amount = typeof result === 'object' ? result.length : result
-      return result
+    const querying = async <T>(collection: string, lookup: Lookup, read: () => Promise<T>): Promise<T> => {
+      this.guard?.check(lookup)
+      this.queried.push(collection)
+      return counting(1, read)
     }
     this.counted ??= Object.fromEntries(
       Object.entries(this.collectionsIn(this.reader) as RuleState['collections']).map(([name, of]) => [
@@ -60,18 +66,11 @@ export class RuleReader implements RuleState {
           get: (id: KeyPart, options?: object) => counting(1, () => of.get(id, including(options))),
           getMany: (ids: readonly KeyPart[], options?: object) =>
             counting(ids.length, () => of.getMany(ids, including(options))),
-          find: (query?: object) => measured('query', name, () => of.find(query)),
-          async page(query?: object) {
-            let page!: Awaited<ReturnType<typeof of.page>>
-            await measured('query', name, async () => {
-              page = await of.page(query)
-              return page.documents
-            })
-            return page
-          },
+          find: (query?: object) => querying(name, { query }, () => of.find(query)),
+          page: (query?: object) => querying(name, { query }, () => of.page(query)),
           explain: query => counting(1, () => of.explain(query)),
-          count: query => measured('query', name, () => of.count(query)),
-          total: (total, values) => measured('total', name, () => of.total(total, values)),
+          count: query => querying(name, { query }, () => of.count(query)),
+          total: (total, values) => querying(name, { total, values }, () => of.total(total, values)),
         } satisfies typeof of,
       ]),
     )
@@ -95,9 +94,13 @@ export class RuleReader implements RuleState {
 
   scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V> {
     this.add(range ?? {})
-    const scan = this.reader.scan<V>(range, options)
-    this.counts.push({ type: 'scan', range })
-    return scan
+    this.guard?.check({ query: range })
+    try {
+      this.queried.push(encodeRange(range))
+    } catch {
+      // The scan reports an invalid range when it is read.
+    }
+    return this.reader.scan<V>(range, options)
   }
 
   private add(...reads: readonly (Key | Range)[]): void {

@@ -18,11 +18,11 @@ import type { CoreOp } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { ForGuest, isTransient, withReason } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
-import { inTime } from './in-time.ts'
 import type { ReadRights } from './read-rights.ts'
-import { Replay } from './replay.ts'
+import { Replay, type Step } from './replay.ts'
+import type { ReplayedOp } from './replay-state.ts'
 import { RuleCrash } from './rule-crash.ts'
-import { type Count, RuleReader } from './rule-reader.ts'
+import { type Queried, RuleReader } from './rule-reader.ts'
 import { type Change, prefixBytes, type RuleRead, type RulesHost, type WriteRule } from './rules.ts'
 
 interface Named {
@@ -66,13 +66,15 @@ export interface Verdict {
 interface Decision extends Verdict {
   /** What the rule has returned. `reason` may also be a text of the host. */
   readonly returned?: unknown
+  /** What the rule has thrown in a replay. The operator is told only if this refusal counts. */
+  readonly crash?: unknown
   /** Undefined if no rule has run. */
   readonly seen?: Seen
 }
 
 /** What one run of a rule has looked at. */
 interface Seen {
-  readonly counts: readonly Count[]
+  readonly queried: readonly Queried[]
   /** `change.all` */
   readonly all: boolean
   /** `read.after` */
@@ -133,40 +135,43 @@ export class WriteRules {
     reader = this.readerOf(write, all)
     for (const i of again) assertAllowed((await run(i)).verdict)
     await this.checkReferences(documents, rights)
-    if (all.length > 1) await this.recount(write, all, decisions, documents, refusal => assertAllowed(refusal))
+    if (all.length < 2) return
+    for (const refusal of (await this.replay(write, all, decisions, documents.validated)).values())
+      assertAllowed(refusal)
   }
 
-  /** U16. A rule that looks at `change.all` adds the other operations itself. */
-  private async recount(
+  /** Returns the refusals of U16. A rule that looks at `change.all` adds the operations itself. */
+  private async replay(
     write: Write,
     all: Change['all'],
     decisions: readonly Decision[],
-    documents: DocumentWrites | undefined,
-    refuse: (refusal: Decision, position: number) => void,
-  ): Promise<void> {
-    const replay = new Replay(write.ops, documents)
+    documents: readonly ReplayedOp[],
+  ): Promise<ReadonlyMap<number, Decision>> {
     const adding = new Set(decisions.filter(({ seen }) => seen?.all).map(({ rule }) => rule))
-    const outdated = [...decisions.entries()].filter(
-      ([i, { allowed, rule, seen }]) =>
-        allowed && !adding.has(rule) && seen?.counts.some(one => replay.affects(one, i)),
-    )
-    if (outdated.length === 0) return
-    await write.dryRun(async tx => {
+    const steps = [...write.ops.map(row => ({ row })), ...documents].map((op, i): Step => {
+      const { allowed, collection, rule, seen } = decisions[i]!
+      const group = collection === undefined ? `keys of ${rule}` : `documents of ${collection}`
+      return { ...op, group, queried: seen !== undefined && allowed && !adding.has(rule) ? seen.queried : [] }
+    })
+    const judgeIn = (tx: CoreTransaction) => {
       const reader = this.readerOf({ ...write, state: tx }, all)
-      for (const [i, { rule, seen }] of outdated) {
-        await replay.advance(tx, i)
-        // A rule may rely on the state before the write, so what it throws here is no bug.
-        const again = await this.verdictOn(write, all, i, reader, { report: () => {} })
-        // A count that has failed looks like one that has not grown.
+      return async (i: number): Promise<Decision | undefined> => {
+        const { rule, seen } = decisions[i]!
+        const crashes: unknown[] = []
+        const again = await this.verdictOn(write, all, i, reader, { report: crash => crashes.push(crash) })
+        // The rule may have caught the error of a read.
         tx.assertOpen()
         if (tx.reads.hasOuterFailed) throw tooManyReads(rule!)
-        if (again.allowed || again.seen!.all) continue
-        // Otherwise the rule may allow for the rest of the write, as with `count + 1`.
-        const isLimit = !seen!.after && decisions.findIndex(one => one.rule === rule) < i
-        if (isLimit && replay.hasGrown(seen!.counts, again.seen!.counts)) refuse(again, i)
-        else this.warn(rule!)
+        if (again.allowed || again.seen!.all) return undefined
+        // The rule may allow for the rest of the write, as with `count + 1`.
+        if (seen!.after) return void this.warn(rule!)
+        return { ...again, crash: crashes[0] }
       }
-    })
+    }
+    const refusals = await new Replay(steps, { ...write, judgeIn }).refusals()
+    const [first] = refusals.values()
+    if (first?.crash !== undefined) this.host.report(first.crash)
+    return refusals
   }
 
   private warn(rule: string): void {
@@ -174,7 +179,7 @@ export class WriteRules {
     this.warned.add(rule)
     this.host.report(
       new Error(
-        `WARNING: the rule "${rule}" counts or searches what the same write changes. It has allowed operations that it would refuse one by one, because it reads the state before the write. If it is a limit, add the operations in change.all. A rule that reads change.all gets no warning.`,
+        `WARNING: the rule "${rule}" counts or searches what the same write changes. It has allowed operations that it would refuse one by one, because a rule that uses read.after is judged only in the state before the write. If it is a limit, add the operations in change.all. A rule that reads change.all gets no warning.`,
       ),
     )
   }
@@ -204,10 +209,8 @@ export class WriteRules {
     const reader = this.readerOf(write, all)
     const decisions: Decision[] = []
     for (const i of all.keys()) decisions.push(await this.verdictOn(write, all, i, reader))
-    await this.recount(write, all, decisions, undefined, (refusal, i) => {
-      decisions[i] = refusal
-    })
-    return decisions.map(({ returned: _, seen: __, ...verdict }) => verdict)
+    for (const [i, refusal] of await this.replay(write, all, decisions, [])) decisions[i] = refusal
+    return decisions.map(({ returned: _, seen: __, crash: ___, ...verdict }) => verdict)
   }
 
   private readerOf(write: Write, all: Change['all']): WriteReader {
@@ -234,7 +237,7 @@ export class WriteRules {
       return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
     const { name, rule } = named
     await pause()
-    const before = { reads: reader.reads.length, counts: reader.counts.length, afters: reader.afters }
+    const before = { reads: reader.reads.length, queried: reader.queried.length, afters: reader.afters }
     let hasSeenAll = false
     const others = {
       get all() {
@@ -244,14 +247,17 @@ export class WriteRules {
     }
     // A spread would look at the document.
     const change = Object.defineProperties(others, Object.getOwnPropertyDescriptors(one)) as Change
-    const allow = async (): Promise<unknown> => rule.allow(who, change, reader)
-    const verdict = await inTime(this.host.clock, this.host.limits.ruleMs, `the rule "${name}"`, allow).catch(
-      error => !isEarly?.() && this.failureOf(error, name, report),
-    )
+    const verdict = await reader
+      .run(this.host, name, who, user => rule.allow(user, change, reader))
+      .catch(error => !isEarly?.() && this.failureOf(error, name, report))
     const allowed = verdict === true
     const fallback = verdict === failed ? 'the rule has failed' : 'not allowed'
     const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : fallback
-    const seen = { counts: reader.counts.slice(before.counts), all: hasSeenAll, after: reader.afters > before.afters }
+    const seen = {
+      queried: reader.queried.slice(before.queried),
+      all: hasSeenAll,
+      after: reader.afters > before.afters,
+    }
     return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before.reads), returned: verdict, seen }
   }
 

@@ -18,9 +18,10 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/
 import { hangs } from '../../drafts/send/hanging.ts'
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
+import { ClaimGuard } from '../rules/claim-guard.ts'
 import { inTime } from '../rules/in-time.ts'
+import type { ReadRuleHost } from '../rules/read-rule.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
-import type { RulesHost } from '../rules/rules.ts'
 import { timerShareOf } from './fair/tenants.ts'
 import { tellsOfSystem } from './system-errors.ts'
 
@@ -37,11 +38,11 @@ const slowCallsMax = 1_000
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
-  private readonly host: RulesHost
+  private readonly host: ReadRuleHost
   /** Drafts that wait because their function was too slow: how often, and since when. */
   private readonly slow = new Map<string, { readonly times: number; readonly sinceMs: number }>()
 
-  constructor(host: RulesHost) {
+  constructor(host: ReadRuleHost) {
     this.host = host
     this.calls = new Map(Object.entries((host.rules.calls ?? {}) as Readonly<Record<string, Call>>))
   }
@@ -66,13 +67,24 @@ export class GuestCalls {
       )
     tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
-    const result = await this.timed(request, tx, async () => {
+    const guard = new ClaimGuard(this.host, `the function "${name}"`, true)
+    const definitions = this.host.documents?.definitions
+    tx.defaults.onLookup = (collection, lookup) =>
+      guard.check(
+        lookup,
+        definitions?.find(one => one.name === collection),
+      )
+    const run = async (caller: Who): Promise<unknown> => {
       const given = decodeArgument(request.args)
-      if (typeof call === 'function') return call(calledBy(tx, who), given)
+      if (typeof call === 'function') return call(calledBy(tx, caller), given)
       return call.run(
-        calledBy(tx, who),
+        calledBy(tx, caller),
         call.args === undefined ? given : await validated(call.args, given, request, author),
       )
+    }
+    const result = await this.timed(request, tx, () => guard.run(who, run)).finally(() => {
+      // The rule `read` may run next, in the same transaction.
+      tx.defaults.onLookup = undefined
     })
     try {
       return await this.encoded(result, name)

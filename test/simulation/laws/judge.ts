@@ -5,7 +5,7 @@ import { unify } from './model/values.ts'
 import { codesOf, type Doubt, Refusal } from './model/verdict.ts'
 import { callText, textOf } from './text.ts'
 
-export type Law = 'Same' | 'Effect' | 'Selection' | 'Index' | 'Cause' | 'Released'
+export type Law = 'Same' | 'Effect' | 'Selection' | 'Index' | 'Batch' | 'Cause' | 'Released'
 
 export class Violation extends Error {
   readonly law: Law

@@ -24,7 +24,7 @@ export interface Page {
 
 const caseMsMax = 120_000
 const cacheBytes = 256 * 1024
-const limits = { requestsPerSecond: 1e4, requestsBurst: 1e4, writesPerSecond: 1e4, writesBurst: 1e4 }
+export const limits = { requestsPerSecond: 1e4, requestsBurst: 1e4, writesPerSecond: 1e4, writesBurst: 1e4 }
 
 export const isHosted = (role: Role): boolean => role === 'member' || role === 'guest'
 
@@ -131,7 +131,7 @@ export class Site {
     this.store = await this.build.openLocalCore(options)
   }
 
-  private collectionsOf(app: App): never {
+  protected collectionsOf(app: App): never {
     if (!this.declared.has(app)) this.declared.set(app, collectionsOf(app, this.generator))
     return this.declared.get(app) as never
   }
@@ -142,7 +142,7 @@ export class Site {
     return createDatabase(core, undefined, { collections, live: createLivePage }) as unknown as Handle
   }
 
-  private rulesOf(app: App): Rules {
+  protected rulesOf(app: App): Rules {
     return {
       version: ++this.rulesVersion,
       collections: this.collectionsOf(app),

@@ -1,0 +1,107 @@
+/** U17: a lookup by a claim that the user lacks fails, and other `undefined` conditions warn. */
+import { expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
+import { collection } from '../../platform/node/entry.ts'
+import { testHost } from '../../platform/node/hosting/entry.ts'
+import type { Who } from '../../src/api/types.ts'
+import type { RuleState, Rules } from '../../src/sync/rules/rules.ts'
+
+const collections = {
+  staff: collection({
+    schema: z.object({ id: z.string(), mail: z.string().optional(), desk: z.string().optional() }),
+    key: 'id',
+    indexes: { byMail: ['mail'] },
+    totals: { perMail: { by: ['mail'] } },
+  }),
+}
+type Staff = RuleState['collections'][string]
+type Look = (staff: Staff, mail: unknown) => Promise<unknown>
+
+async function start(more: Partial<Rules>, claims: Who['claims'] = {}) {
+  const errors: string[] = []
+  const onError = (error: unknown) => errors.push(`${error} ${(error as Error).cause}`)
+  const host = await testHost({ version: 1, collections, ...more } as Rules, { onError })
+  onTestFinished(() => host.close())
+  const db = await host.as('app:eve', { claims })
+  const call = (name: string) => (db.call as Record<string, () => Promise<unknown>>)[name]!()
+  return { db, call, errors }
+}
+
+const lacksMail = expect.stringContaining('lacks the claim "mail"')
+const byMail = (who: Who, read: Pick<RuleState, 'collections'>) =>
+  read.collections.staff!.count({ where: { mail: who.claims.mail } })
+
+const looks: Record<string, Look> = {
+  where: (staff, mail) => staff.count({ where: { mail } }),
+  operator: (staff, mail) => staff.find({ where: { mail: { not: { anyOf: [mail] } } } }),
+  or: (staff, mail) => staff.page({ where: { or: [{ id: 'x' }, { mail }] }, limit: 1 }),
+  eq: (staff, mail) => staff.find({ index: 'byMail', eq: [mail] }),
+  bound: (staff, mail) => staff.count({ index: 'byMail', startsWith: mail }),
+  total: (staff, mail) => staff.total('perMail', [mail]),
+  caught: (staff, mail) => staff.count({ where: { mail } }).catch(() => 0),
+}
+
+test('each kind of lookup fails a write rule and a call, unless the user has the claim', async () => {
+  const [write, calls] = [{}, {}] as [Record<string, unknown>, Record<string, unknown>]
+  for (const [name, look] of Object.entries(looks)) {
+    const allow = (who: Who, _: unknown, read: RuleState) =>
+      look(read.collections.staff!, who.claims.mail).then(() => true)
+    write[name] = { prefix: [name], allow }
+    calls[name] = (tx: RuleState & { who: Who }) => allow(tx.who, undefined, tx)
+  }
+  const rules = { write, calls } as Partial<Rules>
+  const [visitor, known] = [await start(rules), await start(rules, { mail: 'eve@example.org' })]
+  for (const name of Object.keys(looks)) {
+    await expect(visitor.db.put([name], 1), name).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    await expect(visitor.call(name), name).rejects.toMatchObject({ message: `${name} has failed` })
+    expect(visitor.errors.splice(0)).toEqual([lacksMail, lacksMail])
+    await known.db.put([name], 1)
+    await known.call(name)
+  }
+  expect(known.errors).toEqual([])
+})
+
+test.each<[string, Partial<Rules>]>([
+  ['access', { access: (who, read) => byMail(who, read).then(() => 'member') }],
+  ['read', { read: (who, read) => byMail(who, read).then(() => [[]]) }],
+  ['presence', { presence: (who, read) => byMail(who, read).then(() => true) }],
+])('the rule %s fails', async (name, rule) => {
+  const errors: unknown[] = []
+  const host = await testHost({ version: 1, collections, ...rule } as Rules, { onError: one => errors.push(one) })
+  onTestFinished(() => host.close())
+  const use = async () => {
+    const db = await host.as('app:eve')
+    if (name === 'presence') db.presence.set('here')
+    else await db.get('pay')
+  }
+  use().catch(() => {})
+  const failure = { message: `the rule "${name}" has failed`, cause: { message: lacksMail } }
+  await expect.poll(() => errors[0], { timeout: 10_000 }).toMatchObject(failure)
+})
+
+test.each<[Who['claims'], (claims: Who['claims']) => unknown]>([
+  [{ profile: {} }, claims => Object(claims.profile).mail],
+  [{ mail: undefined }, ({ mail }) => mail],
+  [{ mail: null }, ({ mail }) => mail ?? undefined],
+  [{}, claims => ('mail' in claims ? 'some' : undefined)],
+])('a rule fails for the claims %j under any field, and only in that run', async (claims, mailIn) => {
+  const allow = async (who: Who, { value }: { value: unknown }, read: RuleState) => {
+    const desk = value === 'by claim' ? mailIn(who.claims) : undefined
+    return (await read.collections.staff!.count({ where: { desk } })) === 0
+  }
+  const { db, errors } = await start({ write: { all: { prefix: [], allow } } }, claims)
+  await expect(db.put('a', 'by claim')).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  for (const key of ['a', 'b']) await db.put(key, 'a switch')
+  expect(errors).toEqual([lacksMail, expect.stringMatching(/WARNING: the rule "all" .* where\.desk is undefined/)])
+})
+
+test('a call may test a claim beside an optional condition, and its claims stay plain data', async () => {
+  const list = async (tx: RuleState & { who: Who }) => {
+    if (!tx.who.claims.isAdmin) await tx.collections.staff!.find({ where: { desk: undefined } })
+    return [tx.who.claims, structuredClone(tx.who).claims, JSON.parse(JSON.stringify(tx.who.claims))]
+  }
+  const claims = { profile: { name: 'Eve' }, groups: ['a'] }
+  const { call, errors } = await start({ calls: { list } }, claims)
+  for (const _ of [1, 2]) expect(await call('list')).toEqual([claims, claims, claims])
+  expect(errors).toEqual([expect.stringContaining('WARNING: the function "list"')])
+})
