@@ -14,7 +14,7 @@ const collections = {
     totals: { perMail: { by: ['mail'] } },
   }),
 }
-type Staff = RuleState['collections'][string]
+type Staff = Record<'find' | 'page' | 'count' | 'total', (...given: unknown[]) => Promise<unknown>>
 type Look = (staff: Staff, mail: unknown) => Promise<unknown>
 
 async function start(more: Partial<Rules>, claims: Who['claims'] = {}) {
@@ -27,9 +27,9 @@ async function start(more: Partial<Rules>, claims: Who['claims'] = {}) {
   return { db, call, errors }
 }
 
+const staffIn = (read: RuleState) => read.collections.staff as unknown as Staff
 const lacksMail = expect.stringContaining('lacks the claim "mail"')
-const byMail = (who: Who, read: Pick<RuleState, 'collections'>) =>
-  read.collections.staff!.count({ where: { mail: who.claims.mail } })
+const byMail = (who: Who, read: RuleState) => staffIn(read).count({ where: { mail: who.claims.mail } })
 
 const looks: Record<string, Look> = {
   where: (staff, mail) => staff.count({ where: { mail } }),
@@ -44,8 +44,7 @@ const looks: Record<string, Look> = {
 test('each kind of lookup fails a write rule and a call, unless the user has the claim', async () => {
   const [write, calls] = [{}, {}] as [Record<string, unknown>, Record<string, unknown>]
   for (const [name, look] of Object.entries(looks)) {
-    const allow = (who: Who, _: unknown, read: RuleState) =>
-      look(read.collections.staff!, who.claims.mail).then(() => true)
+    const allow = (who: Who, _: unknown, read: RuleState) => look(staffIn(read), who.claims.mail).then(() => true)
     write[name] = { prefix: [name], allow }
     calls[name] = (tx: RuleState & { who: Who }) => allow(tx.who, undefined, tx)
   }
@@ -87,7 +86,7 @@ test.each<[Who['claims'], (claims: Who['claims']) => unknown]>([
 ])('a rule fails for the claims %j under any field, and only in that run', async (claims, mailIn) => {
   const allow = async (who: Who, { value }: { value: unknown }, read: RuleState) => {
     const desk = value === 'by claim' ? mailIn(who.claims) : undefined
-    return (await read.collections.staff!.count({ where: { desk } })) === 0
+    return (await staffIn(read).count({ where: { desk } })) === 0
   }
   const { db, errors } = await start({ write: { all: { prefix: [], allow } } }, claims)
   await expect(db.put('a', 'by claim')).rejects.toMatchObject({ code: 'FORBIDDEN' })
@@ -97,7 +96,7 @@ test.each<[Who['claims'], (claims: Who['claims']) => unknown]>([
 
 test('a call may test a claim beside an optional condition, and its claims stay plain data', async () => {
   const list = async (tx: RuleState & { who: Who }) => {
-    if (!tx.who.claims.isAdmin) await tx.collections.staff!.find({ where: { desk: undefined } })
+    if (!tx.who.claims.isAdmin) await staffIn(tx).find({ where: { desk: undefined } })
     return [tx.who.claims, structuredClone(tx.who).claims, JSON.parse(JSON.stringify(tx.who.claims))]
   }
   const claims = { profile: { name: 'Eve' }, groups: ['a'] }

@@ -133,7 +133,7 @@ describe('a project with its memberships', () => {
 
   async function startTeam() {
     const allow: WriteRule['allow'] = async (who, _, { collections: { seats, projects } }) =>
-      (await seats!.count({ where: { id: who.id, chair: true } })) > 0 && (await projects!.count()) > 0
+      (await seats!.count({ where: { id: who.id, chair: true } } as object)) > 0 && (await projects!.count()) > 0
     const write = { projects: { collection: 'projects', allow }, seats: { collection: 'seats', allow } }
     const started = await start(allow, { collections: team, write, read: () => ({ projects: true, seats: true }) })
     const [db, room] = [started.db, started.room] as unknown as [Database<typeof team>, Database<typeof team>]

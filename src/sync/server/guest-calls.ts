@@ -19,14 +19,19 @@ import { hangs } from '../../drafts/send/hanging.ts'
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { ClaimGuard } from '../rules/claim-guard.ts'
+import type { HostDocuments } from '../rules/host-documents.ts'
 import { inTime } from '../rules/in-time.ts'
-import type { ReadRuleHost } from '../rules/read-rule.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
+import type { RulesHost } from '../rules/rules.ts'
 import { timerShareOf } from './fair/tenants.ts'
 import { tellsOfSystem } from './system-errors.ts'
 
 type Run = (tx: Transaction, args: unknown) => unknown
 type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
+
+interface CallsHost extends RulesHost {
+  readonly documents?: HostDocuments | undefined
+}
 
 const resultBytesMax = 16 * 1024
 
@@ -38,11 +43,11 @@ const slowCallsMax = 1_000
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
-  private readonly host: ReadRuleHost
+  private readonly host: CallsHost
   /** Drafts that wait because their function was too slow: how often, and since when. */
   private readonly slow = new Map<string, { readonly times: number; readonly sinceMs: number }>()
 
-  constructor(host: ReadRuleHost) {
+  constructor(host: CallsHost) {
     this.host = host
     this.calls = new Map(Object.entries((host.rules.calls ?? {}) as Readonly<Record<string, Call>>))
   }

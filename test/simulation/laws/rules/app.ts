@@ -15,23 +15,30 @@ const schema = z.object({
   team: z.number().optional(),
 })
 
-async function holds(clause: Clause, change: Change, { collections }: RuleRead): Promise<boolean> {
+interface Rows {
+  find(query: object): Promise<Row[]>
+  count(query?: object): Promise<number>
+  total(name: string, values: unknown[]): Promise<number>
+}
+
+async function holds(clause: Clause, change: Change, read: RuleRead): Promise<boolean> {
+  const collections = read.collections as unknown as Record<Name, Rows>
   const [before, value] = [change.before, change.value] as (Row | undefined)[]
-  const own = collections[change.collection!]!
+  const own = collections[change.collection as Name]
   const others = { id: { not: change.key[0] } }
   switch (clause) {
     case 'owner':
       return (before ?? value)?.user === 'me'
     case 'role':
-      return (await collections.seats!.find({ where: { user: 'me', isLead: true }, limit: 1 })).length > 0
+      return (await collections.seats.find({ where: { user: 'me', isLead: true }, limit: 1 })).length > 0
     case 'team':
-      return (await collections.teams!.count()) > 0
+      return (await collections.teams.count()) > 0
     case 'quota':
       return !value || (await own.count({ where: { ...others, user: value.user } })) < quota
     case 'total': {
       if (!value) return true
       const freed = before?.user === value.user ? before.slot : 0
-      return Number(await own.total('slots', [value.user])) - freed + value.slot <= slotsMax
+      return (await own.total('slots', [value.user])) - freed + value.slot <= slotsMax
     }
     case 'minimum':
       return !before?.isLead || value?.isLead === true || (await own.count({ where: { isLead: true } })) > 1
@@ -40,7 +47,7 @@ async function holds(clause: Clause, change: Change, { collections }: RuleRead):
     case 'newest': {
       if (!value || before) return true
       const [newest] = await own.find({ orderBy: { slot: 'desc' }, limit: 1 })
-      return newest === undefined || (newest.slot as number) < value.slot
+      return newest === undefined || newest.slot < value.slot
     }
   }
 }

@@ -17,7 +17,7 @@ import {
   verdictOf,
 } from './model.ts'
 
-type Rows = Collection<Row, Row, number, object>
+type Rows = Collection<Row, Row, number, { where?: Partial<Row> }>
 type Handle = Pick<Database, 'transaction'> & { readonly collections: Record<Name, Rows> }
 
 /** The site has its own collections. */
