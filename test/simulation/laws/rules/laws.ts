@@ -83,7 +83,7 @@ class Run {
       await this.refill()
     }
     for (const { where, orderBy } of drawn.queries) {
-      const query = { where: { ...where, user: 'me' }, orderBy }
+      const query = { where: { ...where, user: 'me' as const }, orderBy }
       const outcome = await outcomeOf(() => db.collections.seats.find(query))
       this.see(query, 'result' in outcome ? (outcome.result as Row[]).map(({ id }) => id) : outcome.code)
     }
