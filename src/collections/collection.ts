@@ -98,9 +98,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
   async explain(given?: GivenQuery, options?: ReadOptions) {
     const query = copyOfQuery(given)
     const { read, signal, lock } = this.reader.reading(options)
-    const { source, catalogs } = this.space
-    const reading = readFrom(source, read, read =>
-      explainIn({ source, options: read, lock, catalogs, isOne: false }, this.definition, query),
+    const reading = readFrom(this.space.source, read, read =>
+      explainIn(this.newest(read, lock), this.definition, query),
     ) as ReturnType<typeof explainIn>
     return this.space.noticed(this.definition.name, unlessAborted(reading, signal, false))
   }
@@ -253,7 +252,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       readFrom(source, read, async read => {
         // The first query reads the catalog, so that it needs no snapshot either.
         if (catalogs.newest === undefined) {
-          const { plan } = await planIn({ source, options: read, lock, catalogs, isOne: false }, definition, query)
+          const { plan } = await planIn(this.newest(read, lock), definition, query)
           if (plan === undefined) return none
         }
         const inSnapshot = (): Promise<T> => this.inSnapshot({ options: read, lock }, inOneState)
@@ -274,6 +273,11 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     return this.space.noticed(definition.name, unlessAborted(reading, signal, false))
   }
 
+  private newest(options: CoreReadOptions, lock: State['lock']): State {
+    const { source, catalogs } = this.space
+    return { source, options, lock, catalogs, isOne: false, remembered: this.space.remembered() }
+  }
+
   private async inSnapshot<T>(
     { options, lock }: Pick<State, 'options' | 'lock'>,
     read: (state: State) => Promise<T>,
@@ -283,7 +287,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     for (let left = lostSnapshotsMax; ; left--) {
       const state = new CoreStateReader(core, await core.snapshot(options), () => source.ended())
       try {
-        return await read({ source: state, options, lock, catalogs, isOne: true, counts: true, readsAhead: !isGuest })
+        const one = { source: state, options, lock, catalogs, isOne: true, counts: true, readsAhead: !isGuest }
+        return await read({ ...one, remembered: this.space.remembered(state.version) })
       } catch (error) {
         // It ends with the tab that holds the database, or with a guest's connection. The caller
         // has asked for no snapshot, so any other state will do.

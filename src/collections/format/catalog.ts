@@ -71,6 +71,11 @@ export interface StoredCollection {
    * entries begin. This guides the planner, and grants nothing.
    */
   readonly open?: readonly Uint8Array[]
+  /**
+   * Never stored. Pairs of numbers: an index that the rules open, and one that the guest may read
+   * with the same values. Defined, also without pairs, if the host answers for `fitKeyOf`.
+   */
+  readonly alike?: readonly (readonly [number, number])[]
 }
 
 /** A collection as an app, or a backup, declares it. */

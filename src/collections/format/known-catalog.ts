@@ -33,8 +33,8 @@ export class CatalogMemory {
   /** As `Data.timeline`. */
   readonly timeline: () => string
   /**
-   * The indexes that hide no document (`query/blanks.ts`). Each version of the catalog has its own
-   * objects. A copy starts without them, because its state has other documents.
+   * For guests of a host before 0.6: the indexes that hide no document (`query/blanks.ts`). Each
+   * catalog has its own objects. A copy starts without them, because its state has other documents.
    */
   readonly checked = new WeakSet<StoredIndex>()
   private known: KnownCatalog | undefined

@@ -81,6 +81,12 @@ export function blanksOf({ number, on }: Pick<StoredIndex, 'number' | 'on'>) {
 }
 
 /**
+ * Never stored, and behind all ranges of the index. To a guest, a host shows a row there if the
+ * index holds each document that this guest may read.
+ */
+export const fitKeyOf = ({ number }: Pick<StoredIndex, 'number'>): Uint8Array => keyIn(number, Uint8Array.of(0xff, 1))
+
+/**
  * Encodes an id or the value of a column.
  * @throws INVALID_KEY, TOO_LARGE
  */

@@ -9,9 +9,9 @@ export interface Access {
   readonly index: StoredIndex | undefined
   /**
    * What is read. Entries of a `shared index` may be outdated. The whole `collection` is read in
-   * the place of an index.
+   * the place of an index. A `union` reads the sources of its parts.
    */
-  readonly source: 'ids' | 'index' | 'shared index' | 'collection'
+  readonly source: 'ids' | 'index' | 'shared index' | 'collection' | 'union'
 }
 
 /** Stands for an index that is not in the catalog yet. Its entries exist only in memory. */

@@ -3,36 +3,51 @@
  * count as missing (`format/layout.ts`). Only code that does not declare the index can write one.
  * The ranges of a planned query would miss it, so the planner then avoids that index (K20).
  */
+import { keySuccessor } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
+import { EntryReader } from '../../core-ports/entries.ts'
 import type { CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
-import { pageEntries } from '../../database/scan.ts'
 import type { StoredIndex } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
-import { assertEntriesFit, blanksOf, catalogKey, type Fields } from '../format/layout.ts'
-import { storedFields } from '../format/stored-document.ts'
-import { pagesIn } from './entries.ts'
+import { blanksOf, catalogKey, fitKeyOf } from '../format/layout.ts'
+import { misfitsIn } from './misfits.ts'
 import type { QueryPlan } from './plan.ts'
-import { firstRequest, idAt, rowsAt } from './source.ts'
+import { firstRequest } from './source.ts'
 import type { Newest, State } from './state.ts'
 
 export const needsCheck = ({ checked }: CatalogMemory, { check, index }: QueryPlan): boolean =>
   check === 'always' || (check === 'once' && !checked.has(index!))
 
+/** A host that does not check for its guests limits their requests all the same. */
+function noteChecked({ checked, isFiltered }: CatalogMemory, { collection, index }: QueryPlan): void {
+  if (collection.alike === undefined && isFiltered?.()) checked.add(index!)
+}
+
 export async function hidesDocuments(state: State, plan: QueryPlan): Promise<boolean> {
+  const { source, options, catalogs, remembered } = state
+  const { collection, definition, ranges, isPlanned } = plan
   const index = plan.index!
+  const key = fitKeyOf(index)
+  const isLoaded = (source.hasLoaded ?? definition.hasLoaded)?.(
+    collection.alike ? { from: key, to: keySuccessor(key) } : blanksOf(index),
+  )
+  // The preview of a draft makes do with what the screen has. The host runs the draft again.
+  if (isLoaded === false && definition.hasLoaded && ranges.every(definition.hasLoaded)) return false
+  // A transaction has to conflict with the write of such a document, so it reads the entries.
+  if (collection.alike && (state.budget === undefined || isLoaded !== undefined)) {
+    const answer = new EntryReader(await source.entriesOf([key], options, undefined))
+    if (answer.next() && answer.present) return false
+  }
+  if (collection.open !== undefined) return true
   try {
-    for await (const { page } of pagesIn(state, blanksOf(index), { reverse: false, size: pageEntries })) {
-      const entries = []
-      while (page.next()) entries.push({ id: page.bytes.slice(page.valueFrom, page.valueTo) })
-      if (entries.length === 0) continue
-      for (const rows = await rowsAt(state, plan, entries); rows.next(); )
-        if (rows.present && !fits(index, storedFields(rows, plan.collection.name), idAt(rows))) return true
-    }
+    const misfits = misfitsIn(state, { collection, index, isPlanned }, catalogs.isFiltered?.() ? undefined : remembered)
+    if (!(await misfits.next()).done) return true
   } catch (error) {
     // A host of 0.4 does not tell a guest that such documents are closed to it.
     if (!isHarmonyError(error, 'FORBIDDEN')) throw error
   }
-  state.catalogs.checked.add(index)
+  // A draft on the screen may have deleted such a document.
+  if (isLoaded === undefined) noteChecked(catalogs, plan)
   return false
 }
 
@@ -40,15 +55,15 @@ export async function hidesDocuments(state: State, plan: QueryPlan): Promise<boo
 export async function hasNoBlanks(
   { core, catalogs }: Newest,
   options: CoreReadOptions,
-  { index }: QueryPlan,
+  plan: QueryPlan,
 ): Promise<boolean> {
   try {
-    const { entries } = await core.scan(firstRequest(options, firstBlankOf(index!)))
+    const { entries } = await core.scan(firstRequest(options, firstBlankOf(plan.index!)))
     if (entries.count > 1) return false
   } catch {
     return false
   }
-  catalogs.checked.add(index!)
+  noteChecked(catalogs, plan)
   return true
 }
 
@@ -59,13 +74,4 @@ export const peekNoBlanks = (core: Data, { index }: QueryPlan): boolean =>
 function firstBlankOf(index: StoredIndex): PeekedRange {
   const { from, to } = blanksOf(index)
   return { from, to, reverse: false, keysOnly: true, limit: 1, continuation: undefined, with: [catalogKey] }
-}
-
-function fits(index: StoredIndex, document: Fields, id: Uint8Array): boolean {
-  try {
-    assertEntriesFit(index, document, id)
-    return true
-  } catch {
-    return false
-  }
 }

@@ -65,7 +65,7 @@ export async function* pagesIn(
   { source, options, lock }: EntrySource,
   { from, to }: Pick<QueryRange, 'from' | 'to'>,
   { reverse, size, keysOnly = false, stepwise = false, ahead = 0 }: Paging,
-): AsyncGenerator<{ readonly page: EntryReader; readonly snapshot: string }, undefined, undefined> {
+): AsyncGenerator<Pick<CorePage, 'entries' | 'snapshot'> & { readonly page: EntryReader }, undefined, undefined> {
   let limit = size
   const ask = async (continuation?: CoreScan['continuation']): Promise<CorePage> =>
     source.pageOf({ ...options, from, to, reverse, keysOnly, limit, continuation, stepwise }, lock)
@@ -78,7 +78,7 @@ export async function* pagesIn(
     const early = !done && read < ahead ? askNext() : undefined
     // The caller may fail on the present page, and never wait for this one.
     early?.catch(() => {})
-    yield { page: new EntryReader(entries), snapshot }
+    yield { page: new EntryReader(entries), entries, snapshot }
     if (done) return undefined
     asked = early ?? askNext()
   }

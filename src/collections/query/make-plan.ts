@@ -2,14 +2,14 @@
 
 import { isHarmonyError } from '../../base/errors.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
-import type { CorePage, CoreReadOptions, PeekedRange } from '../../core-ports/ports.ts'
+import type { CorePage, CoreReadOptions, Data, PeekedRange } from '../../core-ports/ports.ts'
 import { type Catalog, collectionIn, emptyCatalog, withCollection } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
 import { catalogKey } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import { loadTextRules, needsLoading } from '../words/loaded.ts'
-import { hasNoBlanks, hidesDocuments, needsCheck } from './blanks.ts'
+import { hasNoBlanks, hidesDocuments, needsCheck, peekNoBlanks } from './blanks.ts'
 import type { GivenQuery } from './given.ts'
 import { planWithoutCatalog, QueryPlan } from './plan.ts'
 import { selectionOf } from './ranges.ts'
@@ -34,13 +34,15 @@ export async function planIn(
     planWithoutCatalog(definition, query)
     return { plan: undefined, catalog }
   }
-  const hiding: unknown[] = []
+  const hasLoaded = source.hasLoaded ?? definition.hasLoaded
+  const hides = new Map<QueryPlan['index'], boolean>()
   for (;;) {
-    const plan = new QueryPlan(definition, collection, query, { avoids: index => hiding.includes(index) })
-    if (plan.isPlanned && (state.budget === 'spent' || scansForOffline(state, plan)))
+    const plan = new QueryPlan(definition, collection, query, { avoids: one => hides.get(one) === true, hasLoaded })
+    if (plan.isPlanned && (state.budget === 'spent' || scansForOffline(hasLoaded, plan)))
       return { plan: plan.withoutIndex(), catalog }
-    if (!needsCheck(catalogs, plan) || !(await hidesDocuments(state, plan))) return { plan, catalog }
-    hiding.push(plan.index)
+    const checked = (plan.parts ?? [plan]).filter(part => needsCheck(catalogs, part))
+    for (const part of checked) if (!hides.has(part.index)) hides.set(part.index, await hidesDocuments(state, part))
+    if (!checked.some(part => hides.get(part.index))) return { plan, catalog }
   }
 }
 
@@ -49,11 +51,11 @@ export async function planIn(
  * those. A `where` alone reads the whole collection otherwise. Any other query then works offline,
  * and released apps rely on that.
  */
-function scansForOffline(state: State, { definition, collection, order, ranges }: QueryPlan): boolean {
-  const hasLoaded = state.source.hasLoaded ?? definition.hasLoaded
+function scansForOffline(hasLoaded: Data['hasLoaded'], plan: QueryPlan): boolean {
+  const { collection, order, parts = [plan] } = plan
   const hasAll = hasLoaded?.(selectionOf({}, collection.number, undefined).ranges[0]!)
   if (hasAll === undefined || collection.open !== undefined) return false
-  return hasAll || (order!.isById && !ranges.every(range => hasLoaded!(range)))
+  return hasAll || (order!.isById && !parts.every(({ ranges }) => ranges.every(range => hasLoaded!(range))))
 }
 
 /** The plan for a first request. Undefined if the known catalog allows none. */
@@ -79,9 +81,13 @@ export function firstPage(
   const { core, catalogs } = newest
   const ask = () => core.scan(firstRequest(options, range))
   const mayBeClosed = plan.isPlanned && plan.index !== undefined && plan.definition.isOfGuest
-  if (!mayBeClosed && !needsCheck(catalogs, plan)) return ask()
-  return Promise.all([!needsCheck(catalogs, plan) || hasNoBlanks(newest, options, plan), ask()]).then(
-    ([isWhole, page]) => (isWhole ? page : undefined),
+  // The host of a guest leaves the catalog out of its answer if the index hides a document.
+  const checks = needsCheck(catalogs, plan) && !(plan.collection.alike && catalogs.isFiltered?.())
+  if (!mayBeClosed && !checks) return ask()
+  // Until the answer is there, this peer's copy may lag behind it.
+  const peeks = checks && peekNoBlanks(core, plan)
+  return Promise.all([!checks || peeks || hasNoBlanks(newest, options, plan), ask()]).then(
+    ([isWhole, page]) => (isWhole && (!peeks || peekNoBlanks(core, plan)) ? page : undefined),
     // Since the guest has read the catalog, the rules may have opened another index instead.
     error => (mayBeClosed && isHarmonyError(error, 'FORBIDDEN') ? undefined : Promise.reject(error)),
   )

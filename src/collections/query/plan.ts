@@ -9,6 +9,9 @@
  * A search with several spellings has a branch for each, which is a plan of its own. Their results
  * follow each other, so a place then begins with the number of its branch.
  *
+ * An `or` whose branches each have an index is a union. Its parts are plans of their own, and
+ * their results are merged. The union itself tests and places documents as a scan of the ids does.
+ *
  * Unless the query takes its order from a named index, it has an `Order`. If the places do not
  * follow that, the plan sorts.
  */
@@ -17,7 +20,8 @@ import { assert } from '../../base/assert.ts'
 import { type ByteRange, compareBytes, concatBytes, isInRange, keySuccessor } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
-import { flag, invalid, shown } from '../../core-ports/options.ts'
+import { flag, invalid, isArray, shown } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import { indexKeyOf, type StoredCollection } from '../format/catalog.ts'
 import {
   blanksOf,
@@ -34,13 +38,24 @@ import { type Cursor, decodeCursor, encodeCursor } from './cursor.ts'
 import { checkedQuery, type GivenQuery, windowOf } from './given.ts'
 import { type Include, includesOf, withIds } from './include.ts'
 import { columnsOf, Order, type Position } from './order.ts'
-import { type Avoided, type Choice, namedChoice, namesRanges, orderedFrom, plannedChoice } from './planner.ts'
-import { earlier, later, type QueryRange, type Selection } from './ranges.ts'
+import {
+  type Avoided,
+  type Choice,
+  namedChoice,
+  namesRanges,
+  orderedFrom,
+  plannedChoice,
+  rangesMaxOf,
+} from './planner.ts'
+import { earlier, later, type QueryRange, type Selection, selectionOf } from './ranges.ts'
 import { assertQueryFits } from './value-types.ts'
 import { allOf, type Condition, conditionsOf } from './where.ts'
 
 interface PlanOptions {
   readonly avoids?: Avoided | undefined
+  readonly hasLoaded?: Data['hasLoaded']
+  /** Plans a part of a union with this condition. */
+  readonly within?: Condition | undefined
   /** Plans only this part of a search, from this cursor. */
   readonly branch?: Selection
   readonly cursor?: Cursor | undefined
@@ -72,14 +87,18 @@ export class QueryPlan {
   readonly terms: NonNullable<Selection['terms']>
   /** Those that are left after `after`, in the order of the query. */
   readonly branches: readonly QueryPlan[] | undefined
+  /** Of a union. None is a union itself. A document may be in several. */
+  readonly parts: readonly QueryPlan[] | undefined
   readonly includes: readonly Include[]
   readonly filter: ((document: unknown) => unknown) | undefined
   /** The ranges from their beginning. */
   private readonly whole: readonly QueryRange[]
   /** The place of `after`. */
   private readonly last: Uint8Array | undefined
+  private readonly grade: number
   private blanks: ByteRange | undefined
   private readonly query: GivenQuery
+  private readonly options: PlanOptions
   private readonly named: Choice | undefined
   private readonly where: Condition | undefined
   /** `after`, for a query with an `Order`. */
@@ -103,15 +122,16 @@ export class QueryPlan {
     const columns = columnsOf(definition, orderBy)
     this.isPlanned = !namesRanges(query)
     const order = this.isPlanned || columns.length > 0 ? new Order(columns, definition.key, reverse) : undefined
-    const planning = { definition, collection, query, order, avoids: options.avoids }
+    const planning = { definition, collection, query, order, avoids: options.avoids, hasLoaded: options.hasLoaded }
     this.definition = definition
     this.collection = collection
     this.query = query
+    this.options = options
     this.order = order
     this.reverse = order?.isDescending ?? reverse
     this.offset = offset
     this.limit = end
-    this.where = allOf(conditions)
+    this.where = options.within ?? allOf(conditions)
     this.named = this.isPlanned ? undefined : namedChoice(planning, options.branch)
     this.includes = includesOf(definition, query.include)
     this.filter = filter as QueryPlan['filter']
@@ -119,11 +139,15 @@ export class QueryPlan {
     const cursor = options.cursor ?? this.cursorIn(after)
     const lastDocument = typeof after === 'object' ? documentOfLast(definition, after) : undefined
     assertQueryFits(definition, query, this.named?.declared?.on, order, lastDocument)
-    const choice = this.named ?? plannedChoice(planning)
+    const single = this.named ?? plannedChoice(planning)
+    const parts = this.isPlanned ? this.partsBeyond(single.grade!, { ...options, cursor }) : undefined
+    const choice = parts === undefined ? single : unionOf(collection, parts)
+    this.parts = parts
+    this.grade = single.grade ?? 0
     const { ranges, condition, terms = [], branches } = choice.selection
     const ordered = cursor === undefined ? choice.ordered : orderedFrom(choice.ordered, cursor.position)
     this.index = choice.index
-    this.indexName = choice.declared?.name
+    this.indexName = choice.declared?.name ?? parts?.find(part => part.indexName)?.indexName
     this.source = choice.source
     this.check = choice.check
     this.whole = ranges
@@ -134,7 +158,11 @@ export class QueryPlan {
     this.isMerged = ranges.length > 1 || branches !== undefined || (seeks && choice.index?.unique === true)
     this.behind = order && cursor && order.behind(cursor.position)
     const undecided = conditions.filter(({ name }) => !choice.decided.includes(name))
-    this.condition = allOf([condition, ...undecided, seeks ? undefined : this.behind])
+    this.condition = allOf([
+      condition,
+      ...(options.within ? [options.within] : undecided),
+      seeks ? undefined : this.behind,
+    ])
     if (branches !== undefined) {
       this.branches = this.branchesFrom(branches, after, cursor)
       this.ranges = this.branches.flatMap(({ ranges }) => ranges)
@@ -173,7 +201,7 @@ export class QueryPlan {
   }
 
   withoutIndex(): QueryPlan {
-    return new QueryPlan(this.definition, this.collection, this.query, { avoids: () => true })
+    return new QueryPlan(this.definition, this.collection, this.query, { ...this.options, avoids: () => true })
   }
 
   /** For a plan without `after`, and a row that its query has returned. */
@@ -241,6 +269,25 @@ export class QueryPlan {
   /** Whether the place comes after that of `after`. */
   isLeft(place: Uint8Array): boolean {
     return this.last === undefined || this.compare(this.last, place) < 0
+  }
+
+  /** The parts for the branches of `or`. Undefined unless each has a better grade. */
+  private partsBeyond(grade: number, options: PlanOptions): readonly QueryPlan[] | undefined {
+    const { definition, collection, query } = this
+    const { or, ...others } = (query.where ?? {}) as Fields
+    if (!isArray(or) || or.length === 0) return undefined
+    const parts: QueryPlan[] = []
+    let left = Math.min(partsMax, rangesMaxOf(definition, collection.open !== undefined))
+    for (const branch of or) {
+      const ofBranch = { ...query, where: { ...others, ...(branch as Fields) }, after: undefined, include: undefined }
+      const part = new QueryPlan(definition, collection, ofBranch, { ...options, within: this.where })
+      for (const one of part.parts ?? [part]) {
+        left -= one.index === undefined ? 1 : one.whole.length
+        if (one.grade <= grade || left < 0) return undefined
+        parts.push(one)
+      }
+    }
+    return parts
   }
 
   private lacksId(key: Uint8Array): boolean {
@@ -324,6 +371,15 @@ export class QueryPlan {
     if (this.reverse) return { from, to: earlier(to, tie === undefined ? key : keySuccessor(tie)), shared }
     return { from: later(from, tie ?? keySuccessor(key)), to, shared }
   }
+}
+
+/** Each part may read as many documents as the query returns. */
+const partsMax = 100
+
+function unionOf({ number }: StoredCollection, parts: readonly QueryPlan[]): Choice {
+  const isEmpty = parts.every(({ ranges }) => ranges.length === 0)
+  const selection = isEmpty ? { ranges: [] } : selectionOf({}, number, undefined)
+  return { declared: undefined, index: undefined, source: 'union', selection, decided: [], ordered: undefined }
 }
 
 function documentOfLast(definition: Definition, after: unknown): Fields {

@@ -1,6 +1,6 @@
 /**
  * Chooses the index of a query by a rule: the most columns with an equality, then a range, then the
- * order. A guest first prefers what its rules open.
+ * order. A guest first prefers what its screen has loaded, and then what its rules open.
  *
  * K20 The result never depends on the choice. The ranges have an entry of each match, and what they
  *     do not decide exactly is tested on the documents.
@@ -10,6 +10,7 @@ import { concatBytes, equalBytes, keySuccessor, startsWith } from '../../base/by
 import { keyOfText, keyText } from '../../base/key-map.ts'
 import { keyBytesMax } from '../../core-ports/limits.ts'
 import { isArray } from '../../core-ports/options.ts'
+import type { Data } from '../../core-ports/ports.ts'
 import type { StoredCollection, StoredIndex } from '../format/catalog.ts'
 import { encodeId, encodePart, type Fields, idBytesMax, keyIn, prefixBytes, prefixOf } from '../format/layout.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
@@ -33,8 +34,13 @@ export interface Choice extends Access {
   readonly decided: readonly string[]
   /** Undefined if the entries lack the `Order`. */
   readonly ordered: Ordered | undefined
-  /** How often the index has to be checked for documents that it cannot hold (`blanks.ts`). */
+  /**
+   * Whether the index has to be checked for documents that it cannot hold (`blanks.ts`). `once`:
+   * only another schema allows those.
+   */
   readonly check?: 'once' | 'always' | undefined
+  /** 0: it reads everything. 1 to 3: it reads less, or as `opennessOf`. 4: it is loaded. */
+  readonly grade?: number
 }
 
 /** How the entries in the ranges follow an order. Numbers name its columns. */
@@ -62,6 +68,7 @@ interface Planning {
   /** Undefined: that of the named index. */
   readonly order: Order | undefined
   readonly avoids: Avoided | undefined
+  readonly hasLoaded: Data['hasLoaded']
 }
 
 /** Whether the query names its own index, or a range of ids. */
@@ -80,24 +87,36 @@ export function namedChoice(planning: Planning, branch: Selection | undefined): 
   const selection = branch ?? selectionOf(query, index?.number ?? collection.number, declared, most)
   const isUsable = order !== undefined && source !== 'collection' && !(index && avoids?.(index))
   const ordered = isUsable ? orderedIn(planning, index, query) : undefined
-  return { declared, index, source, selection, decided: [], ordered, check: ordered && checkOf(planning, index, query) }
+  const check = ordered && collection.open === undefined ? checkOf(planning, index, query) : undefined
+  return { declared, index, source, selection, decided: [], ordered, check }
 }
 
 export function plannedChoice(planning: Planning): Choice {
   const { definition, collection, query, avoids } = planning
   const { values, bounds = {} } = soughtIn(query.where, definition.key) ?? {}
   const listed = values && !avoids?.(undefined) ? selectionOfIds(collection.number, values) : undefined
-  let best: Candidate | undefined
-  for (const declared of listed === undefined ? definition.indexes : []) {
-    const candidate = candidateOf(planning, declared)
-    if (candidate !== undefined && (best === undefined || isBetter(candidate.merits, best.merits))) best = candidate
-  }
-  if (best !== undefined) return best.choice
+  const best = listed === undefined ? bestOf(planning) : undefined
+  if (best !== undefined) return (collection.open === undefined ? best : bestOf(planning, best)!).choice
   const selection =
     listed ?? fittingSelection(bounds, collection.number, undefined) ?? selectionOf({}, collection.number, undefined)
   const ordered = orderedIn(planning, undefined, {})
-  return { declared: undefined, index: undefined, source: 'ids', selection, decided: [], ordered }
+  const grade = listed ? 3 : Number(collection.open === undefined && Object.keys(bounds).length > 0)
+  return { declared: undefined, index: undefined, source: 'ids', selection, decided: [], ordered, grade }
 }
+
+/** @param named Of a guest: only the indexes that are alike to this one may replace it. */
+function bestOf(planning: Planning, named?: Candidate): Candidate | undefined {
+  let best = named
+  for (const declared of planning.definition.indexes) {
+    const candidate = candidateOf(planning, declared, named)
+    if (candidate !== undefined && (best === undefined || isBetter(candidate.merits, best.merits))) best = candidate
+  }
+  return best
+}
+
+/** How many ranges a plan may have. @param isOnlyWay A guest's rules demand them. */
+export const rangesMaxOf = ({ isOfGuest }: Definition, isOnlyWay: boolean): number =>
+  !isOfGuest ? rangesMax : isOnlyWay ? guestRangesMax : optionalRangesMax
 
 /** A range with one key for each. Undefined if there are too many, or if one cannot be an id. */
 function selectionOfIds(number: number, ids: readonly unknown[]): Selection | undefined {
@@ -112,6 +131,7 @@ function selectionOfIds(number: number, ids: readonly unknown[]): Selection | un
 
 interface Candidate {
   readonly choice: Choice
+  readonly openness: number
   /** The first one that differs decides. */
   readonly merits: readonly number[]
 }
@@ -119,29 +139,40 @@ interface Candidate {
 const isBetter = (a: readonly number[], b: readonly number[]): boolean =>
   (a.map((merit, i) => merit - b[i]!).find(Boolean) ?? 0) > 0
 
-function candidateOf(planning: Planning, declared: DeclaredIndex): Candidate | undefined {
+function candidateOf(planning: Planning, declared: DeclaredIndex, named?: Candidate): Candidate | undefined {
   const { definition, collection, query, order, avoids } = planning
   const { on, words } = declared
-  const { open } = collection
-  if (fieldOf(query.where, on[0]!) === undefined && (order!.isById || order!.columns.every(one => one.field !== on[0])))
-    return undefined
+  const { open, alike } = collection
+  const hasLoaded = definition.isOfGuest ? planning.hasLoaded : undefined
+  const isSorted = !order!.isById && order!.columns.some(one => one.field === on[0])
+  if (fieldOf(query.where, on[0]!) === undefined && !isSorted && hasLoaded === undefined) return undefined
   const { index, source } = accessOf(definition, collection, declared)
   // A guest with such rules has no other way, and a document without an entry is closed to it.
-  const isOnlyWay = open !== undefined && source !== 'collection'
+  const isOnlyWay = open !== undefined && source !== 'collection' && named === undefined
   if (index === undefined || hasDottedName(declared) || avoids?.(index)) return undefined
+  if (named && !alike?.some(([one, other]) => one === named.choice.index!.number && other === index.number))
+    return undefined
   if (!isOnlyWay && (source !== 'index' || words !== undefined)) return undefined
-  const most = !definition.isOfGuest ? rangesMax : isOnlyWay ? guestRangesMax : optionalRangesMax
+  const most = Math.max(rangesMaxOf(definition, isOnlyWay), named?.choice.selection.ranges.length ?? 0)
   const { ranges, equal, hasRange, decided, present } = rangesFor(query.where, declared, most)
   const hasEntries = (column: string): boolean => present.includes(column) || isScalar(planning, column)
   if (!isOnlyWay && index.empties !== 'kept' && !on.every(hasEntries)) return undefined
   const ordered = orderedIn(planning, index, ranges)
-  if (equal === 0 && !hasRange && (ordered === undefined || order!.isById)) return undefined
-  const selection = fittingSelection(ranges, index.number, declared)
+  const isNarrow = equal > 0 || hasRange
+  const isUseful = isNarrow || (ordered !== undefined && !order!.isById)
+  const selection = isUseful || hasLoaded ? fittingSelection(ranges, index.number, declared) : undefined
   if (selection === undefined) return undefined
+  const openness = named?.openness ?? opennessOf(open, index, selection)
+  const isLoaded = (open === undefined || openness > 0) && selection.ranges.every(range => hasLoaded?.(range))
+  if (!isUseful && !isLoaded) return undefined
+  const check = isOnlyWay ? undefined : checkOf(planning, index, ranges)
+  const grade = isLoaded ? 4 : open === undefined ? Number(isNarrow) : openness
   return {
-    choice: { declared, index, source, selection, decided, ordered, check: checkOf(planning, index, ranges) },
+    choice: { declared, index, source, selection, decided, ordered, check, grade },
+    openness,
     merits: [
-      opennessOf(open, index, selection),
+      Number(isLoaded),
+      openness,
       words ? 0 : equal,
       Number(hasRange),
       Number(ordered !== undefined),
@@ -254,9 +285,9 @@ function orderedIn(planning: Planning, index: StoredIndex | undefined, ranges: G
 const isScalar = ({ definition, collection }: Planning, field: string): boolean =>
   !collection.isMigrating && fieldsOf(definition).isScalar(field)
 
-/** If the schema lets every match fit, only documents from before that schema can be blank. */
+/** If the schema lets every match fit, only the documents of another schema can be blank. */
 function checkOf(planning: Planning, index: StoredIndex | undefined, ranges: GivenRanges): Choice['check'] {
-  if (index === undefined || planning.collection.open !== undefined) return undefined
+  if (index === undefined) return undefined
   const equal = isArray(ranges.eq) ? ranges.eq.length : 0
   const fields = fieldsOf(planning.definition)
   const isShort = (column: string): boolean =>

@@ -12,6 +12,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { branchesIn } from '../words/read-branches.ts'
 import { matchesIn } from '../words/read-matches.ts'
 import { documentIn, Filter, type Visit } from './filter.ts'
+import { IdSet } from './id-set.ts'
 import type { QueryPlan } from './plan.ts'
 import { batchesIn, idsIn, rowsAt } from './source.ts'
 import type { State } from './state.ts'
@@ -40,6 +41,12 @@ export async function select(
   wanted: number,
   visit: Visit,
 ): Promise<void> {
+  if (plan.parts !== undefined) {
+    let wantsMore = true
+    const once = eachOnce(definition, match => (wantsMore = visit(match)))
+    for (const part of plan.parts) if (wantsMore) await select(state, definition, part, wanted, once)
+    return
+  }
   for await (const part of partsIn(state, plan)) {
     if (part.ranges.length === 0) continue
     const filter = new Filter(definition, part, state.decode)
@@ -61,6 +68,12 @@ export async function select(
   }
 }
 
+/** The parts of a union may overlap. */
+function eachOnce({ key }: Definition, visit: Visit): Visit {
+  const seen = new IdSet()
+  return match => !seen.add(encodeId(match.document[key], key)) || visit(match)
+}
+
 /**
  * Visits the matches that pass the query's `filter`, in the order of the query.
  * @param most How many the caller takes at most.
@@ -72,14 +85,21 @@ export async function selectInOrder(
   most: number,
   visit: Visit,
 ): Promise<void> {
-  const { filter } = plan
+  const { filter, parts } = plan
   const filtered: Visit = filter === undefined ? visit : match => !filter(documentIn(match)) || visit(match)
   if (!plan.sorts) return select(state, definition, plan, most, filtered)
-  if (Number.isFinite(most) && plan.isPlanned && plan.order!.isById && plan.collection.open === undefined)
+  if (Number.isFinite(most) && plan.isPlanned && plan.order!.isById && !plan.collection.open && !parts)
     return selectById(state, definition, plan, filtered)
   if (filter !== undefined || plan.offset > roundPlaces.first) return selectInRounds(state, definition, plan, filtered)
   const top = new TopMatches(most, plan)
-  await select(state, definition, plan, all, top.take)
+  if (parts === undefined) await select(state, definition, plan, all, top.take)
+  else {
+    const once = eachOnce(definition, top.take)
+    for (const part of parts) {
+      let left = most
+      await selectInOrder(state, definition, part, most, match => once(match) && --left > 0)
+    }
+  }
   top.passOn(visit)
 }
 

@@ -60,7 +60,7 @@ export async function* batchesIn(
 
 export async function rowsAt(
   { source, options, lock, budget }: EntrySource,
-  { collection, isPlanned }: QueryPlan,
+  { collection, isPlanned }: Pick<QueryPlan, 'collection' | 'isPlanned'>,
   entries: readonly { readonly id: Uint8Array }[],
 ): Promise<EntryReader> {
   if (isPlanned && collection.open === undefined && budget !== 'spent') budget?.spend(entries.length)

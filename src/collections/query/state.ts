@@ -8,6 +8,7 @@ import { type Fields, rowsOf } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import { type EntrySource, pagesIn } from './entries.ts'
+import type { Remembered } from './misfits.ts'
 import type { QueryPlan } from './plan.ts'
 import type { QueryRange } from './ranges.ts'
 
@@ -22,6 +23,8 @@ export interface State extends EntrySource {
   readonly counts?: boolean
   /** Reads have no effect and no budget, so a page may be asked for before it is needed. */
   readonly readsAhead?: boolean
+  /** Undefined where the blank entries of an index have to be among the reads. */
+  readonly remembered?: Remembered | undefined
   /** Default: `documentOf`. */
   readonly decode?: Decode
 }
@@ -46,6 +49,7 @@ export async function held(state: State, range: Pick<QueryRange, 'from' | 'to'>)
 export function stateFor(state: State, plan: QueryPlan): Soon<State> {
   const { ranges, source, collection } = plan
   if (!isMoving(state) || ranges.length === 0) return state
+  if (source === 'union') return held(state, plan.parts!.find(part => part.ranges.length > 0)!.ranges[0]!)
   if (source === 'collection') return held(state, rowsOf(collection.number))
   return !plan.isMerged && !plan.sorts && plan.includes.length === 0 && plan.terms.length < 2
     ? state

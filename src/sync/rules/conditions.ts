@@ -14,6 +14,7 @@ import type { RangeCheck, WriteCheck } from '../../raft-group/state-machine/comm
 import { ForGuest } from '../protocol/errors.ts'
 import type { WriteRequest } from '../protocol/requests.ts'
 import { isCatalog, isRow } from '../protocol/rows.ts'
+import { readableEntries } from './alike-indexes.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { firstOf, type ReadRights } from './read-rights.ts'
 
@@ -70,6 +71,15 @@ export async function checkConditions(
 
 async function holds(tx: CoreTransaction, range: RangeCheck, { documents }: ReadRights): Promise<boolean> {
   const { from, to, count, at } = range
+  const alike = documents?.alikeOwnerOf(range)
+  if (alike !== undefined) {
+    const state = { source: tx, options: readDefaults, lock: undefined }
+    const asked = { from, to, reverse: false, limit: count + 1 }
+    let found = 0
+    for await (const { entry } of readableEntries(state, alike.collection, asked, [documents!]))
+      if (entry.timestamp() > at || ++found > count) return false
+    return found === count
+  }
   const cut = documents?.hidesIn(range) ? documents : undefined
   const scan = { ...readDefaults, from, to, reverse: false, keysOnly: cut === undefined }
   let left = count

@@ -11,13 +11,15 @@ import {
   behindAll,
   catalogKey,
   encodeColumn,
-  entryKeys,
+  fitKeyOf,
   idOfEntry,
   keyIn,
   prefixBytes,
   prefixOf,
+  rowsOf,
 } from '../../collections/format/layout.ts'
 import { type StoredBytes, storedFields } from '../../collections/format/stored-document.ts'
+import { isMisfit } from '../../collections/query/misfits.ts'
 import type { DeclaredIndex, Definition } from '../../collections/schema/definitions.ts'
 import { titleOf } from '../../collections/totals/shares.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
@@ -27,22 +29,18 @@ import type { CoreOp } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
 import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import { isCatalog, isRow } from '../protocol/rows.ts'
+import { alikeChanges, alikeTo, entriesIn, type OpenIndex, prefixesIn, type Values } from './alike-indexes.ts'
 import { catalogFor, type HostDocuments, isPending, type RowOwner, type TotalOwner } from './host-documents.ts'
-import { holds, Prefixes, rangeOfPrefix } from './prefixes.ts'
+import { holds, rangeOfPrefix } from './prefixes.ts'
 import type { ReadScope } from './rules.ts'
 import { mayReadSum, type OpenTotal, openTotalsOf, textOfTotal } from './total-rights.ts'
 
-interface Scope {
+interface Scope extends Values {
   readonly index: DeclaredIndex
-  /** The first columns. */
-  readonly columns: Uint8Array
 }
 
-/** The readable parts of an index. */
-interface OpenIndex {
-  readonly index: StoredIndex
-  readonly prefixes: Prefixes
-}
+/** The indexes of a collection that the rules name, and those that are alike. */
+type OpenIndexes = Readonly<Record<'named' | 'alike', readonly OpenIndex[]>>
 
 /** For each index. A watch compares each changed key with all its ranges. */
 const watchedRangesMax = 256
@@ -55,7 +53,7 @@ export class DocumentRights {
   private readonly scopes = new Map<string, Scope[] | 'all'>()
   private readonly totals = new Map<string, OpenTotal[]>()
   /** Each catalog has its own objects, and may have other numbers. */
-  private readonly indexes = new WeakMap<RowOwner['collection'], readonly OpenIndex[]>()
+  private readonly indexes = new WeakMap<RowOwner['collection'], OpenIndexes>()
   /** Equal for equal rights. */
   readonly text: string
 
@@ -85,7 +83,8 @@ export class DocumentRights {
       scopes === 'all' ? scopes : scopes.map(one => [one.index.name, keyText(one.columns)]),
     ])
     const totals = [...this.totals].map(([name, open]) => [name, 'totals', open.map(textOfTotal)])
-    this.text = JSON.stringify([...texts, ...totals])
+    // A guest must not keep what a host of 0.5 would not update for it.
+    this.text = JSON.stringify([...texts, ...totals, 'alike'])
   }
 
   /** Whether this guest may read any document of a collection. */
@@ -117,10 +116,12 @@ export class DocumentRights {
     const scopes = owner && this.scopes.get(owner.definition.name)
     if (owner === undefined || scopes === undefined) return unauthorized(owner)
     const { index, collection, definition } = owner
+    if (isWatched && this.fitOwnerOf(from) && equalBytes(to, keySuccessor(from))) return undefined
     if (!holds(rangeOfPrefix(prefixOf(index?.number ?? collection.number)), from, to)) return unauthorized(undefined)
     if (scopes === 'all' || (index === undefined && (isWatched || isOneDocument(from, to)))) return undefined
     // The entries of a failed index are outdated, and lead to documents that have left the scope.
     if ((isWatched || index?.state !== 'failed') && this.opensEntries(owner, from, to)) return undefined
+    if (this.indexesOf(owner).alike.some(({ prefixes }) => prefixes.hold(from, to))) return undefined
     // The guest asks for everything because it cannot use the index either.
     const pending = index === undefined && scopes.find(scope => isPending(collection, scope.index))
     if (pending) {
@@ -131,6 +132,24 @@ export class DocumentRights {
     return forbidden(
       `these documents of "${definition.name}": queries need the index ${allowed}, with the values that the rules allow, in where or eq`,
     )
+  }
+
+  /** The index, if the key is its `fitKeyOf`. */
+  fitOwnerOf(key: Uint8Array): RowOwner | undefined {
+    const owner = isRow(key) ? this.documents.ownerOf(key) : undefined
+    return owner?.index && !owner.index.words && equalBytes(key, fitKeyOf(owner.index)) ? owner : undefined
+  }
+
+  /** The index of a range that is not refused, if its entries need a check of their documents. */
+  alikeOwnerOf({ from, to }: ByteRange): RowOwner | undefined {
+    const owner = from !== undefined && isRow(from) ? this.documents.ownerOf(from) : undefined
+    const isAlike = owner && this.indexesOf(owner).alike.some(({ index }) => index === owner.index)
+    return isAlike && !this.opensEntries(owner, from!, to) ? owner : undefined
+  }
+
+  /** Whether this guest may read all documents of a collection. */
+  opensAll(collection: string): boolean {
+    return this.scopes.get(collection) === 'all'
   }
 
   /** Leaves out what this guest may not read. @param keys Of the entries, in their order. */
@@ -190,11 +209,7 @@ export class DocumentRights {
     if (scopes === 'all') return true
     if (owner.index !== undefined) return this.opensEntries(owner, key)
     const fields = storedFields(stored, owner.definition.name)
-    const id = key.subarray(prefixBytes)
-    return this.indexesOf(owner).some(({ index, prefixes }) =>
-      // A scope has only columns, so the words do not matter.
-      entryKeys(index.words ? { ...index, words: [] } : index, fields, id).some(entry => prefixes.hold(entry)),
-    )
+    return entriesIn(this.indexesOf(owner).named, fields, key.subarray(prefixBytes)).length > 0
   }
 
   /** False also for rows that are no sums. */
@@ -205,12 +220,17 @@ export class DocumentRights {
     return mayReadSum(total, key, this.scopes.get(collection) ?? [], this.totals.get(collection) ?? [])
   }
 
-  /** Also watches the entries that tell when a document leaves what the guest may read. */
-  watched(ranges: readonly ByteRange[]): readonly ByteRange[] {
+  /**
+   * Also watches the entries that tell when a document leaves what the guest may read, and the
+   * documents that decide about the rows of an index.
+   */
+  watched(asked: readonly ByteRange[]): readonly ByteRange[] {
+    const derived = asked.flatMap(one => this.alikeOwnerOf(one) ?? (one.from && this.fitOwnerOf(one.from)) ?? [])
+    const ranges = [...asked, ...[...new Set(derived.map(({ collection }) => collection.number))].map(rowsOf)]
     const owners = ranges.flatMap(({ from }) => (from === undefined ? [] : (this.documents.ownerOf(from) ?? [])))
     const beside = [...new Set(owners)]
-      .filter(owner => owner.index === undefined && this.scopes.get(owner.definition.name) !== 'all')
-      .flatMap(owner => this.indexesOf(owner))
+      .filter(owner => owner.index === undefined)
+      .flatMap(owner => this.indexesOf(owner).named)
       .flatMap(({ prefixes }) => new RangeSet(prefixes.ranges).joined(watchedRangesMax).ranges)
     return [...ranges, ...beside]
   }
@@ -260,7 +280,32 @@ export class DocumentRights {
     }
     // The entry may have been that of another document, which has then changed, too.
     resync ||= taken.size > 0 && ops.some(op => this.isUnauthorized(op, taken))
-    return { ...commit, resync, ops: ops.flatMap(op => (isAsked(op.key) ? this.changeOf(op, left) : [])) }
+    const stored = ops.flatMap(op => (isAsked(op.key) ? this.changeOf(op, left) : []))
+    return { ...commit, resync, ops: [...stored, ...this.derivedFrom(ops, isAsked)] }
+  }
+
+  /** The changes of alike indexes, and of the rows at `fitKeyOf`. Such a row never comes back. */
+  private derivedFrom(ops: readonly CoreOp[], isAsked: (key: Uint8Array) => boolean): CoreOp[] {
+    const ownerOf = ({ key }: CoreOp) => (isRow(key) ? this.documents.ownerOf(key) : undefined)
+    return [...new Set(ops.map(ownerOf))]
+      .flatMap(owner => (owner === undefined || owner.index !== undefined ? [] : [owner]))
+      .sort((a, b) => a.collection.number - b.collection.number)
+      .flatMap(owner => {
+        const { collection } = owner
+        const { named, alike } = this.indexesOf(owner)
+        const entries = alike.length === 0 ? [] : alikeChanges(ops, collection, named, alike)
+        const isReadableMisfit = (index: StoredIndex, op: CoreOp): boolean => {
+          if (op.type !== 'put' || ownerOf(op) !== owner) return false
+          const stored = { bytes: op.value, valueFrom: 0, valueTo: op.value.length }
+          return this.mayRead(op.key, stored) && isMisfit({ collection, index }, stored, op.key.subarray(prefixBytes))
+        }
+        return [
+          ...entries.filter(({ key }) => isAsked(key) && !this.opensEntries(owner, key)),
+          ...collection.indexes
+            .filter(index => isAsked(fitKeyOf(index)) && ops.some(op => isReadableMisfit(index, op)))
+            .map(index => ({ type: 'delete', key: fitKeyOf(index) }) as const),
+        ]
+      })
   }
 
   /** Whether this changes a document of these collections that is not readable after it. */
@@ -288,34 +333,41 @@ export class DocumentRights {
     return isOpen || left.has(keyText(key)) ? [{ type: 'delete', key }] : []
   }
 
-  private readonly openIn = (collection: StoredCollection): Pick<StoredCollection, 'open'> => {
-    const scopes = this.scopes.get(collection.name) ?? []
-    if (scopes === 'all') return {}
-    const open = [...new Set(scopes.map(({ index }) => index))].flatMap(declared => {
-      const number = indexIn(collection, declared)?.number
-      const own = scopes.filter(({ index }) => index === declared)
-      if (number === undefined) return []
-      return own.length > toldScopesMax ? [prefixOf(number)] : own.map(({ columns }) => keyIn(number, columns))
+  protected readonly openIn = (collection: StoredCollection): Pick<StoredCollection, 'open' | 'alike'> => {
+    if (this.opensAll(collection.name)) return { alike: [] }
+    const named = this.namedIn(collection)
+    return {
+      open: named.flatMap(({ index: { number }, own }) =>
+        own.length > toldScopesMax ? [prefixOf(number)] : own.map(({ columns }) => keyIn(number, columns)),
+      ),
+      alike: named.flatMap(({ index, alike }) => alike.map(other => [index.number, other.number] as const)),
+    }
+  }
+
+  /** Each index that the rules name, with its scopes. */
+  private namedIn(collection: StoredCollection) {
+    const all = this.scopes.get(collection.name) ?? []
+    const scopes = all === 'all' ? [] : all
+    return [...new Set(scopes.map(({ index }) => index))].flatMap(declared => {
+      const index = indexIn(collection, declared)
+      const own = scopes.filter(scope => scope.index === declared)
+      return index === undefined ? [] : [{ index, own, alike: alikeTo(index, own, collection.indexes) }]
     })
-    return { open }
   }
 
   /** Whether an entry of the owner's index is readable, or a range of them. */
   private opensEntries(owner: RowOwner, from: Uint8Array, to = from): boolean {
-    return this.indexesOf(owner).some(({ prefixes }) => prefixes.hold(from, to))
+    return this.indexesOf(owner).named.some(({ prefixes }) => prefixes.hold(from, to))
   }
 
-  private indexesOf({ definition, collection }: RowOwner): readonly OpenIndex[] {
-    const scopes = this.scopes.get(definition.name)
-    if (scopes === undefined || scopes === 'all') return []
+  private indexesOf({ collection }: RowOwner): OpenIndexes {
     const known = this.indexes.get(collection)
     if (known !== undefined) return known
-    const open = definition.indexes.flatMap(declared => {
-      const index = indexIn(collection, declared)
-      const own = scopes.filter(scope => scope.index === declared)
-      if (index === undefined || own.length === 0) return []
-      return { index, prefixes: new Prefixes(own.map(({ columns }) => rangeOfPrefix(keyIn(index.number, columns)))) }
-    })
+    const named = this.namedIn(collection)
+    const open = {
+      named: named.map(({ index, own }) => ({ index, prefixes: prefixesIn(index, own) })),
+      alike: named.flatMap(({ own, alike }) => alike.map(index => ({ index, prefixes: prefixesIn(index, own) }))),
+    }
     this.indexes.set(collection, open)
     return open
   }
@@ -343,7 +395,7 @@ function scopesOf(definition: Definition, wanted: Exclude<ReadScope[string], tru
     if (absent >= 0)
       throw invalid(`read.${name}.${indexName}[${absent}] is undefined; null means documents without a value`)
     const columns = values.map((value, i) => encodeColumn(index, value, `read.${name}.${indexName}[${i}]`))
-    return { index, columns: concatBytes(...columns) }
+    return { index, columns: concatBytes(...columns), count: columns.length }
   })
 }
 

@@ -27,6 +27,7 @@ import { CatalogMemory, type KnownCatalog } from '../../collections/format/known
 import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
 import { provideOverMigration } from '../../collections/inference/loaded.ts'
 import { overMigration } from '../../collections/inference/migrated-write.ts'
+import { Misfits } from '../../collections/query/misfits.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/schema/definitions.ts'
 import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
@@ -54,6 +55,7 @@ const local = { ...storeReads, consistency: 'local' } as const
 
 export class HostDocuments {
   readonly definitions: readonly Definition[]
+  readonly misfits: Misfits
   private readonly core: Data
   private readonly memory: CatalogMemory
   private owners: ReadonlyMap<number, RowOwner> = new Map()
@@ -66,6 +68,7 @@ export class HostDocuments {
     provideTextRules(textRules)
     provideOverMigration(overMigration)
     this.core = core
+    this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
     this.definitions = definitionsOf(collections)
   }
@@ -195,7 +198,7 @@ export const isPending = (collection: StoredCollection, index: DeclaredIndex): b
 export function catalogFor(
   catalog: Catalog,
   definitions: readonly Definition[],
-  openIn?: (collection: StoredCollection) => Pick<StoredCollection, 'open'>,
+  openIn?: (collection: StoredCollection) => Pick<StoredCollection, 'open' | 'alike'>,
 ): Uint8Array {
   const collections = definitions.flatMap(({ name }) => collectionIn(catalog, name) ?? [])
   // Guests of earlier builds have to find the indexes that the rules open: the first ones that

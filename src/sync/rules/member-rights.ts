@@ -16,6 +16,8 @@ import { ReadRights } from './read-rights.ts'
 /** Also of collections that the rules do not have: the replica has them, too. */
 class AllDocuments extends DocumentRights {
   override mayRead = (): boolean => true
+  /** The catalog is the same as in the replica. */
+  protected override readonly openIn = () => ({})
 }
 
 export class MemberRights extends ReadRights {

@@ -1,12 +1,12 @@
 /** Executes the reads of one guest on its host, each from one snapshot of the database. */
-import { concatBytes } from '../../base/bytes.ts'
+import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
-import { EntryReader } from '../../core-ports/entries.ts'
+import { catalogKey, fitKeyOf, prefixOf } from '../../collections/format/layout.ts'
+import { EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { valueBytesMax } from '../../core-ports/limits.ts'
 import { inState } from '../../core-ports/options.ts'
 import { nextRow } from '../../core-ports/own-row.ts'
-import type { CorePage, CoreReadOptions, CoreSnapshot, Data } from '../../core-ports/ports.ts'
+import type { CoreReadOptions, CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import type { Answer } from '../protocol/answers.ts'
@@ -15,10 +15,11 @@ import type { HandshakeOptions } from '../protocol/handshake-options.ts'
 import type { GuestRequest, SnapshotSelector } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { type DocumentRights, restoring } from '../rules/document-rights.ts'
-import type { HostDocuments } from '../rules/host-documents.ts'
+import type { HostDocuments, RowOwner } from '../rules/host-documents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
 import { type VisitorRecord, visitorRow } from './guest-rows.ts'
+import { alikePage, type GuestState, holdsAll } from './index-pages.ts'
 import { RetainedSnapshots } from './retained-snapshots.ts'
 import type { RightsWatch } from './rights-watch.ts'
 
@@ -102,7 +103,7 @@ export class GuestReads {
     const { at, keys } = request
     return this.reading(at, async state => {
       if (keys.some(isRow)) await this.assertKnown(state, at)
-      const bytes = await this.collect(keys, await this.allowIn(state, request, rights), inState(newest, state.name))
+      const bytes = await this.collect(keys, await this.allowIn(state, request, rights), state)
       return { type: 'entries', version: numberOf(state), entries: { count: keys.length, bytes } }
     })
   }
@@ -111,9 +112,11 @@ export class GuestReads {
   private async collect(
     keys: readonly Uint8Array[],
     documents: readonly DocumentRights[],
-    options: CoreReadOptions,
+    state: CoreSnapshot,
   ): Promise<Uint8Array> {
     const { memory } = this
+    const options = inState(newest, state.name)
+    const fitting = await this.fitting(keys, documents, state)
     const parts: Uint8Array[] = []
     let bytes = 0
     try {
@@ -121,7 +124,7 @@ export class GuestReads {
         const some = keys.slice(i, i + keysAtOnce)
         const found = await this.core.getMany(some, options)
         const part = documents.reduce((left, rights) => rights.visible(some, left), found)
-        parts.push(part.bytes)
+        parts.push(fitting.size === 0 ? part.bytes : withRowsAt(fitting, some, part))
         bytes += part.bytes.length
         memory.add(part.bytes.length)
         if (bytes > answerBytesMax) throw tooLarge()
@@ -133,6 +136,25 @@ export class GuestReads {
     }
   }
 
+  /** Those of these keys that are the `fitKeyOf` an index which holds all readable documents. */
+  private async fitting(keys: readonly Uint8Array[], allowed: readonly DocumentRights[], state: CoreSnapshot) {
+    const answers = new Map<RowOwner, boolean>()
+    const fitting = new Set<Uint8Array>()
+    for (const key of keys) {
+      const owner = allowed[0]?.fitOwnerOf(key)
+      if (owner === undefined) continue
+      if (!answers.has(owner)) answers.set(owner, await holdsAll(this.stateOf(state, allowed), owner))
+      if (answers.get(owner)) fitting.add(key)
+    }
+    return fitting
+  }
+
+  private stateOf(state: CoreSnapshot, allowed: readonly DocumentRights[]): GuestState {
+    const source = new CoreStateReader(this.core, state, () => undefined)
+    const remembered = { misfits: this.documents!.misfits, version: state.version }
+    return { source, options: newest, lock: undefined, allowed, remembered }
+  }
+
   private async page(request: Request<'page'>, rights: RightsWatch): Promise<Answer> {
     const { at, range, reverse, keysOnly, limit, keep, after, catalog, follow } = request
     const state = at.state === 0 ? await this.take(at) : this.states.use(at.state)
@@ -141,17 +163,27 @@ export class GuestReads {
       if (range.from !== undefined && isRow(range.from)) await this.assertKnown(state, at)
       const allowed = await this.allowIn(state, request, rights)
       const cuts = allowed.filter(documents => documents.hidesIn(range))
-      const owner = follow && range.from !== undefined ? this.documents?.ownerOf(range.from) : undefined
-      const { entries, done, last }: CorePage = await this.core.scan({
+      const ofRange = range.from && isRow(range.from) ? this.documents?.ownerOf(range.from) : undefined
+      const owner = follow ? ofRange : undefined
+      const rest = !after ? range : reverse ? { ...range, to: after } : { ...range, from: keySuccessor(after) }
+      const alike = allowed.map(documents => documents.alikeOwnerOf(rest)).find(Boolean)
+      // Without the catalog, a first request is repeated in one state, with a check of the index.
+      const isPlannable =
+        ofRange?.index && !ofRange.index.words && (alike || allowed[0]?.opensAll(ofRange.definition.name))
+      const hides = catalog && isPlannable && !(await holdsAll(this.stateOf(state, allowed), ofRange))
+      const scan = {
         ...inState(newest, state.name),
-        ...(catalog ? { with: [catalogKey] } : {}),
+        ...(catalog ? { with: [hides ? fitKeyOf(ofRange.index!) : catalogKey] } : {}),
         ...(owner?.index === undefined ? {} : { follow: prefixOf(owner.collection.number) }),
         ...range,
         reverse,
         keysOnly: keysOnly && cuts.length === 0 && !owner?.index?.empties,
         limit,
         continuation: after && { snapshot: state.name, after },
-      })
+      }
+      const { entries, done, last } = await (alike
+        ? alikePage(this.stateOf(state, allowed), alike.collection, { ...scan, ...rest })
+        : this.core.scan(scan))
       let number = at.state
       if (!isKept && (!done || keep)) {
         number = this.states.keep(state, true)
@@ -226,6 +258,20 @@ export class GuestReads {
 }
 
 const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: readMs, isWhole: true }
+
+/** The bytes of these entries, with an empty row for each of the chosen keys. */
+function withRowsAt(chosen: ReadonlySet<Uint8Array>, keys: readonly Uint8Array[], entries: PackedEntries): Uint8Array {
+  const packer = new EntryPacker()
+  const reader = new EntryReader(entries)
+  for (const key of keys) {
+    reader.next()
+    if (chosen.has(key)) packer.add(key, key.length, 1, key, 0, 0)
+    else if (reader.present)
+      packer.add(key, key.length, reader.timestamp(), reader.bytes, reader.valueFrom, reader.valueTo)
+    else packer.absent()
+  }
+  return packer.finish().bytes
+}
 
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
