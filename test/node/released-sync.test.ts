@@ -1,6 +1,9 @@
 /** Pages and hosts of the releases from 0.3 on and of this build, in all pairs, under load. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { z } from 'zod'
+import type { Database } from '../../src/api/types.ts'
+import { collection } from '../../src/collections/define.ts'
 import { limitOf } from '../../src/drafts/format/refusal.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { rules } from '../released/board.ts'
@@ -32,6 +35,14 @@ const isAfter04 = (build: string): boolean => build !== '0.3' && build !== '0.4'
 /** A release beside itself runs none of our code. The newest one is the control for the others. */
 const equalPairs = [releasesWith('board').at(-1)!, thisBuild].map(build => [build, build])
 
+const planned = {
+  tasks: collection({
+    schema: z.object({ id: z.number(), owner: z.string(), readers: z.array(z.string()), due: z.string().optional() }),
+    key: 'id',
+    indexes: { byOwner: ['owner'], byOwnerDue: ['owner', 'due'], byReader: ['readers'], byDue: ['due'] },
+  }),
+}
+
 describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, ofHost) => {
   let folder: TemporaryFolder
   let site: Site
@@ -59,7 +70,9 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
       site.user(of, name, listener, { cluster: { host: `http://${proxy.address}/db`, room: 'home', token } })
     const shopper = (name: string) =>
       site.user<Shop>(build, name, { ...listener, url: `http://${proxy.address}/db` }, shop)
-    return { host, user, shopper }
+    const planner = () =>
+      site.user<Database<typeof planned>>(build, 'guest', listener, { collections: planned, mutators: {} })
+    return { host, user, shopper, planner }
   }
 
   test.each(['member', 'guest'])('the drafts of a %s take effect once and in order, also over a cut', async name => {
@@ -97,6 +110,35 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
       expect(proxy.connections()).toBeGreaterThan(3)
     },
   )
+
+  if (isAfter04(ofPage) && isAfter04(ofHost))
+    test.each([false, true])('the planned queries of a guest find the same (it reads all: %s)', async readsAll => {
+      const read = () => ({ tasks: readsAll || { byOwner: ['ada'], byReader: ['ada'] } })
+      const { host, planner } = await start({ collections: planned, read, write: {}, calls: {} } as Partial<Rules>)
+      const put = (...some: [number, string, string[], string?][]) =>
+        host.use('home', own =>
+          (own as unknown as Database<typeof planned>).collections.tasks.putMany(
+            some.map(([id, owner, readers, due]) => ({ id, owner, readers, due })),
+          ),
+        )
+      await put([1, 'ada', [], 'c'], [2, 'ada', []], [3, 'bob', ['ada'], 'b'], [4, 'bob', []], [5, 'ada', [], 'a'])
+      const { tasks } = (await planner()).collections
+      const idsOf = (found: readonly { id: number }[] = []) => found.map(({ id }) => id)
+      const mine = { where: { owner: 'ada' }, orderBy: 'due', limit: 2 } as const
+      const { documents, cursor } = await tasks.page(mine)
+      expect(idsOf([...documents, ...(await tasks.find({ ...mine, after: cursor }))])).toEqual([2, 5, 1])
+      const isNew = ofPage === thisBuild && ofHost === thisBuild
+      expect((await tasks.explain(mine)).sorts).toBe(!readsAll && !isNew)
+      if (readsAll) expect(idsOf(await tasks.find({ where: { due: { gte: 'b' } }, orderBy: 'due' }))).toEqual([3, 1])
+      const either = tasks.find({ where: { or: [{ owner: 'ada' }, { readers: 'ada' }] }, orderBy: 'due' })
+      if (readsAll || ofPage === thisBuild) expect(idsOf(await either)).toEqual([2, 5, 3, 1])
+      else await expect(either).rejects.toMatchObject({ code: 'FORBIDDEN' })
+      const live = tasks.live(mine)
+      live.subscribe(() => {})
+      await live.ready
+      await put([2, 'bob', []], [4, 'ada', [], 'b'])
+      await expect.poll(() => idsOf(live.current)).toEqual([5, 4])
+    })
 
   // A guest of 0.3 does not see its drafts at once.
   if (ofPage !== '0.3')

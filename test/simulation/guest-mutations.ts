@@ -7,7 +7,7 @@ import type { Mutation } from '../support/mutated-bundle.ts'
 export interface GuestMutation extends Mutation {
   readonly name: string
   /** The run that reveals it (`guest-runs.ts`). */
-  readonly run: 'gateway' | 'forgeries' | 'members' | 'rights' | 'rules' | 'secrets'
+  readonly run: 'gateway' | 'forgeries' | 'members' | 'plans' | 'rights' | 'rules' | 'secrets'
 }
 
 export const guestMutations: readonly GuestMutation[] = [
@@ -92,6 +92,42 @@ export const guestMutations: readonly GuestMutation[] = [
     file: 'src/sync/server/guest-reads.ts',
     edits: [['documents.reduce((left, rights) => rights.visible(some, left), found)', 'found']],
     run: 'secrets',
+  },
+  {
+    name: 'U19 a page of an alike index has the entries of hidden documents',
+    file: 'src/sync/rules/alike-indexes.ts',
+    edits: [[' && allowed.every(rights => rights.mayRead(key, row))', ' && allowed']],
+    run: 'plans',
+  },
+  {
+    name: 'U19 a commit adds the entries of hidden documents',
+    file: 'src/sync/rules/alike-indexes.ts',
+    edits: [['of isReadable ? entries : []', 'of entries']],
+    run: 'plans',
+  },
+  {
+    name: 'U19 a commit deletes the entries of hidden documents',
+    file: 'src/sync/rules/alike-indexes.ts',
+    edits: [['hasLeft || ofRule.some(stays)', 'true']],
+    run: 'plans',
+  },
+  {
+    name: 'U19 a condition counts the entries of hidden documents',
+    file: 'src/sync/rules/conditions.ts',
+    edits: [['documents?.alikeOwnerOf(range)', 'undefined']],
+    run: 'plans',
+  },
+  {
+    name: 'U19 a read tells that an index cannot hold a hidden document',
+    file: 'src/sync/server/index-pages.ts',
+    edits: [['state.allowed.every(rights => rights.mayRead(row.key(), row))', 'row']],
+    run: 'plans',
+  },
+  {
+    name: 'U19 a commit tells that an index cannot hold a hidden document',
+    file: 'src/sync/rules/document-rights.ts',
+    edits: [['this.mayRead(op.key, stored) && isMisfit(', 'isMisfit(']],
+    run: 'plans',
   },
   {
     name: 'a state is read with the last rights that are known',

@@ -6,6 +6,7 @@ import { runForgeries } from './guest-forgeries-run.ts'
 import { runGateway } from './guest-gateway-run.ts'
 import { runRights } from './guest-rights-run.ts'
 import { runRules } from './guest-rules-run.ts'
+import { runSecretPlans } from './guest-secret-plans-run.ts'
 import { runSecrets } from './guest-secrets-run.ts'
 
 it('commits of guests are allowed by the rules in force in the state before them', async () => {
@@ -28,6 +29,10 @@ it('guests receive the same bytes from databases that differ in what is closed t
     all += answers
   }
   expect(all).toBeGreaterThan(10)
+})
+
+it('U12 U19 the plans of queries tell a guest nothing of what is closed to it', async () => {
+  for (const seed of seedsOf(4, 200)) expect(await runSecretPlans(seed), `seed ${seed}`).toEqual([])
 })
 
 it('U13 guests get no version in which they did not have the right', async () => {

@@ -22,6 +22,7 @@ import { isRankBefore, rankOf, TopK, TopMatches } from './top-k.ts'
 const roundPlaces = { first: 4096, max: 131_072 } as const
 /** A page of documents costs about as much as four pages of entries. */
 const scanEveryTurns = 5
+const partsAtOnce = 16
 const all = Number.POSITIVE_INFINITY
 
 /** The plans whose results follow each other: one for each spelling of a search. */
@@ -41,12 +42,8 @@ export async function select(
   wanted: number,
   visit: Visit,
 ): Promise<void> {
-  if (plan.parts !== undefined) {
-    let wantsMore = true
-    const once = eachOnce(definition, match => (wantsMore = visit(match)))
-    for (const part of plan.parts) if (wantsMore) await select(state, definition, part, wanted, once)
-    return
-  }
+  if (plan.parts !== undefined)
+    return unite(state, plan, visit, (part, once) => select(state, definition, part, wanted, once))
   for await (const part of partsIn(state, plan)) {
     if (part.ranges.length === 0) continue
     const filter = new Filter(definition, part, state.decode)
@@ -68,10 +65,25 @@ export async function select(
   }
 }
 
-/** The parts of a union may overlap. */
-function eachOnce({ key }: Definition, visit: Visit): Visit {
+/** Visits what is read of the parts of a union, each document once. */
+async function unite(
+  { budget }: State,
+  { definition: { key }, parts }: QueryPlan,
+  visit: Visit,
+  read: (part: QueryPlan, once: Visit) => Promise<void>,
+): Promise<void> {
   const seen = new IdSet()
-  return match => !seen.add(encodeId(match.document[key], key)) || visit(match)
+  let wantsMore = true
+  const once: Visit = match => {
+    wantsMore &&= !seen.add(encodeId(match.document[key], key)) || visit(match)
+    return wantsMore
+  }
+  // A transaction takes its locks in one order. No read may outlast the query.
+  for (const left = [...parts!]; wantsMore && left.length > 0; ) {
+    const reads = left.splice(0, budget === undefined ? partsAtOnce : 1).map(part => read(part, once))
+    await Promise.allSettled(reads)
+    await Promise.all(reads)
+  }
 }
 
 /**
@@ -93,13 +105,11 @@ export async function selectInOrder(
   if (filter !== undefined || plan.offset > roundPlaces.first) return selectInRounds(state, definition, plan, filtered)
   const top = new TopMatches(most, plan)
   if (parts === undefined) await select(state, definition, plan, all, top.take)
-  else {
-    const once = eachOnce(definition, top.take)
-    for (const part of parts) {
+  else
+    await unite(state, plan, top.take, (part, once) => {
       let left = most
-      await selectInOrder(state, definition, part, most, match => once(match) && --left > 0)
-    }
-  }
+      return selectInOrder(state, definition, part, most, match => once(match) && --left > 0)
+    })
   top.passOn(visit)
 }
 

@@ -3,7 +3,7 @@
  * text, which sorts like their bytes and is quicker to compare.
  */
 
-import { type ByteRange, copyBytes } from '../../base/bytes.ts'
+import { type ByteRange, concatBytes, copyBytes } from '../../base/bytes.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
 import { collectionsTag } from '../../core-ports/encoding/range.ts'
@@ -54,6 +54,8 @@ const catalogText = keyText(catalogKey)
 const behindAll = '\uffff'
 /** No host stores rows of the collections that drafts create (`withProvisional`). */
 const provisional = spanOf({ from: Uint8Array.of(collectionsTag, 0xf0), to: Uint8Array.of(collectionsTag + 1) })
+/** By revision. Each draft asks again. */
+const covered = new WeakMap<object, Map<string, boolean>>()
 const denialsMax = 10_000
 /** What the objects of a row or a span take on the heap. */
 const objectBytes = 128
@@ -95,9 +97,19 @@ export class KnownRows {
     return this.rows.get(text) ?? (spanAt(this.known, text) && null)
   }
 
+  /** Whether a range is known, and for one of an index also its documents. A count lacks those. */
   covers(range: ByteRange): boolean {
     const { from, to } = spanOf(range)
-    return to <= (spanAt(this.known, from)?.to ?? from)
+    if (to > (spanAt(this.known, from)?.to ?? from)) return false
+    const prefix = range.from && this.layout?.documentsOf(range.from)?.from
+    if (prefix === undefined || from.startsWith(keyText(prefix))) return true
+    const answers = covered.get(this.revision) ?? new Map<string, boolean>()
+    const name = `${from}\u0100${to}`
+    const isKnown = ({ value }: Row): boolean =>
+      value !== undefined && (value.length === 0 || this.get(concatBytes(prefix, value)) !== undefined)
+    const answer = answers.get(name) ?? this.page(range, false, this.keys.length)!.rows.every(isKnown)
+    covered.set(this.revision, answers.set(name, answer))
+    return answer
   }
 
   /** The first rows of a range, as far as it is known. Undefined if its start is not. */

@@ -73,7 +73,9 @@ describe('the planner', () => {
     [{ orderBy: 'tags' }, null, true],
     [{ orderBy: 'title' }, null, true],
     [{ where: { tags: null } }, null, false],
-    [{ where: { or: [{ owner: 'ada' }] } }, null, false],
+    [{ where: { or: [{ owner: 'ada' }, { tags: 'home' }] } }, 'byOwner', true],
+    [{ where: { or: [{ owner: 'ada' }, { or: 1 }] } }, null, false],
+    [{ where: { due: 7, or: [{ tags: 'home' }] } }, 'due', false],
     [{ index: 'due', where: { owner: 'ada' }, orderBy: 'due' }, 'due', false],
     [{ index: 'text', match: 'tea', orderBy: 'due' }, 'text', true],
   ])('plans %j with %s', async (query, index, sorts) => {
@@ -84,6 +86,7 @@ describe('the planner', () => {
     [{ where: { owner: 'bob' }, orderBy: { due: 'desc' }, limit: 20 }, 1, 21],
     [{ where: { owner: 'ada' } }, 1, 31],
     [{ where: { id: 77 } }, 1, 2],
+    [{ where: { or: [{ owner: 'bob' }, { due: { lt: 9 } }, { id: 7 }] }, orderBy: 'due', limit: 20 }, 8, 200],
     [{ where: { id: { anyOf: [5000, 7, -1] } } }, 2, 4],
     [{ where: { owner: 'cy' }, limit: 20 }, 8, 2000],
   ])('answers %j with at most %i requests and %i rows', async (query, requests, rows) => {
