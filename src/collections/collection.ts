@@ -275,7 +275,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
 
   private newest(options: CoreReadOptions, lock: State['lock']): State {
     const { source, catalogs } = this.space
-    return { source, options, lock, catalogs, isOne: false, remembered: this.space.remembered() }
+    return { source, options, lock, catalogs, isOne: false, remembered: this.space.misfits?.at() }
   }
 
   private async inSnapshot<T>(
@@ -288,7 +288,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
       const state = new CoreStateReader(core, await core.snapshot(options), () => source.ended())
       try {
         const one = { source: state, options, lock, catalogs, isOne: true, counts: true, readsAhead: !isGuest }
-        return await read({ ...one, remembered: this.space.remembered(state.version) })
+        return await read({ ...one, remembered: this.space.misfits?.at(state.version) })
       } catch (error) {
         // It ends with the tab that holds the database, or with a guest's connection. The caller
         // has asked for no snapshot, so any other state will do.

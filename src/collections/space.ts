@@ -18,7 +18,7 @@ import { LiveCollection } from './live/collection.ts'
 import { Background } from './maintenance/background.ts'
 import { IndexBuilder } from './maintenance/builder.ts'
 import { Survey } from './maintenance/survey.ts'
-import { Misfits, type Remembered } from './query/misfits.ts'
+import { Misfits } from './query/misfits.ts'
 import { CallDefaults } from './schema/call-defaults.ts'
 import type { DefaultsIn } from './schema/defaults.ts'
 import type { Definition } from './schema/definitions.ts'
@@ -47,7 +47,7 @@ export class CollectionSpace {
   readonly catalogs: CatalogMemory
   readonly changes: ChangedDocuments
   /** Undefined for previews, whose core has drafts. */
-  private readonly misfits: Misfits | undefined
+  readonly misfits: Misfits | undefined
   readonly live: SpaceAccess['live']
   readonly transaction: SpaceAccess['transaction']
   readonly amongDrafts: SpaceAccess['amongDrafts']
@@ -111,11 +111,6 @@ export class CollectionSpace {
       name !== '',
     )
     this.claims = isMember ? new UniqueClaims(core, new UnbuiltUnique(core, this.builder)) : undefined
-  }
-
-  /** For `State`. @param version Default: that of the newest state. */
-  remembered(version?: string): Remembered | undefined {
-    return this.misfits && { misfits: this.misfits, version }
   }
 
   /** What live results over a collection share. */

@@ -114,7 +114,13 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
   if (isAfter04(ofPage) && isAfter04(ofHost))
     test.each([false, true])('the planned queries of a guest find the same (it reads all: %s)', async readsAll => {
       const read = () => ({ tasks: readsAll || { byOwner: ['ada'], byReader: ['ada'] } })
-      const { host, planner } = await start({ collections: planned, read, write: {}, calls: {} } as Partial<Rules>)
+      const { host, planner } = await start({
+        collections: planned,
+        read,
+        write: {},
+        calls: {},
+        access: undefined,
+      } as Partial<Rules>)
       const put = (...some: [number, string, string[], string?][]) =>
         host.use('home', own =>
           (own as unknown as Database<typeof planned>).collections.tasks.putMany(

@@ -105,6 +105,7 @@ describe('an index on an optional text', () => {
       expect(idsOf(live.result.current)).toEqual([0, 1, 2, 500])
       expect(idsOf((await shown(tasks.live({ ...query, limit: 9 }))).current)).toEqual([0, 1, 2, 500])
       await run(former.delete(500))
+      await pass()
       expect((await cost(() => tasks.count(query))).messages).toBe(1)
     },
   )

@@ -1,10 +1,12 @@
 /**
  * U12 and U19 for the plans of a guest's queries. Two databases differ only in hidden documents,
  * some of which have entries among the guest's own in an alike index. The guest runs the same
- * queries in both, and has to receive the same bytes.
+ * queries in both, and has to receive the same bytes. Response times may differ, and with them the
+ * order and the numbers of concurrent requests. So each step is compared without those.
  */
 import { hexEncode } from '../../src/base/hex.ts'
 import { seededRandom } from '../../src/base/random.ts'
+import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
 import { planScene, tooLong } from './guest-plans-scene.ts'
 
 const indexes = { byRank: ['owner', 'rank'], byDue: ['owner', 'due'], byReader: ['readers'] }
@@ -37,7 +39,13 @@ async function received(seed: number, isOther: boolean): Promise<string[]> {
   await shown(db.live(['named'], state => state.collections.tasks.find(named)))
   await shown(db.live(['planned'], state => state.collections.tasks.find(queries[2])))
   await shown(tasks.live(queries[4]))
+  const told: string[] = []
+  const endStep = async (): Promise<void> => {
+    await pass(100)
+    told.push(...scene.received.splice(0).map(textOf).sort())
+  }
   for (let step = 0; step < 12; step++) {
+    await endStep()
     await run(former.put({ id: random.below(count), ...taskOf() }))
     await pass(300)
     const query = random.pick(queries)
@@ -46,8 +54,14 @@ async function received(seed: number, isOther: boolean): Promise<string[]> {
     const note = db.transaction(async tx => tx.put(['note'], (await tx.collections.tasks.find(named)).length))
     await run(note.catch(() => {}))
   }
-  await pass()
-  return scene.received.map(bytes => hexEncode(bytes))
+  await endStep()
+  return told
+}
+
+function textOf(bytes: Uint8Array): string {
+  const message = decodeHostMessage(bytes)
+  const hex = (_: string, value: unknown) => (value instanceof Uint8Array ? hexEncode(value) : value)
+  return message?.type === 'answer' ? JSON.stringify(message.answer, hex) : hexEncode(bytes)
 }
 
 export async function runSecretPlans(seed: number): Promise<readonly string[]> {

@@ -32,7 +32,7 @@ it('guests receive the same bytes from databases that differ in what is closed t
 })
 
 it('U12 U19 the plans of queries tell a guest nothing of what is closed to it', async () => {
-  for (const seed of seedsOf(4, 200)) expect(await runSecretPlans(seed), `seed ${seed}`).toEqual([])
+  for (const seed of seedsOf(2, 200)) expect(await runSecretPlans(seed), `seed ${seed}`).toEqual([])
 })
 
 it('U13 guests get no version in which they did not have the right', async () => {

@@ -103,7 +103,7 @@ export abstract class LiveSelection implements LiveQuery {
   private async readFrom(snapshot: CoreSnapshot): Promise<void> {
     const { source, catalogs } = this.space
     const reader = new CoreStateReader(this.core, snapshot, () => source.ended())
-    const remembered = this.space.remembered(snapshot.version)
+    const remembered = this.space.misfits?.at(snapshot.version)
     const state = { source: reader, options: local, lock: undefined, catalogs, isOne: true, remembered }
     const { plan, catalog } = await planIn(state, this.definition, this.query).catch(error => {
       // The schema is newer than this code, which no document can change.

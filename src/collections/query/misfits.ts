@@ -15,24 +15,12 @@ import { unpackBatches } from '../../core-ports/watch-batches.ts'
 import { pageEntries } from '../../database/scan.ts'
 import { CoreStateReader } from '../../database/snapshot.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
-import type { StoredCollection, StoredIndex } from '../format/catalog.ts'
+import type { StoredIndex } from '../format/catalog.ts'
 import { assertEntriesFit, blanksOf, catalogKey, prefixBytes, rowsOf } from '../format/layout.ts'
 import { type StoredBytes, storedFields } from '../format/stored-document.ts'
 import { type EntrySource, pagesIn } from './entries.ts'
 import { idAt, rowsAt } from './source.ts'
-
-export interface Checked {
-  readonly collection: StoredCollection
-  readonly index: StoredIndex
-  /** As `QueryPlan.isPlanned`. */
-  readonly isPlanned: boolean
-}
-
-/** The memory of a state, and its version. Undefined: it is the newest one. */
-export interface Remembered {
-  readonly misfits: Misfits
-  readonly version: string | undefined
-}
+import type { Checked, Remembered } from './state.ts'
 
 interface Span {
   readonly timeline: string | undefined
@@ -73,7 +61,7 @@ async function* suspectsIn(state: EntrySource, checked: Checked, remembered: Rem
     const entries = []
     while (page.next()) entries.push({ id: page.bytes.slice(page.valueFrom, page.valueTo) })
     if (entries.length === 0) continue
-    const known = await memory?.misfits.suspects(checked, memory.version)
+    const known = await memory?.(checked)
     memory = undefined
     if (known === undefined) yield entries
     else {
@@ -93,8 +81,12 @@ export class Misfits {
     this.core = core
   }
 
-  /** They include all misfits of this version. Undefined if those are not known. */
-  async suspects(checked: Checked, version: string | undefined): Promise<{ id: Uint8Array }[] | undefined> {
+  /** @param version Of the state that is read. Default: the newest. */
+  at(version?: string): Remembered {
+    return checked => this.suspects(checked, version)
+  }
+
+  private async suspects(checked: Checked, version: string | undefined): ReturnType<Remembered> {
     const at = version === undefined ? undefined : parseVersion(version)
     const next = Promise.resolve(this.spans.get(checked.index)).then(known => {
       const span = known?.timeline === this.core.timeline?.() ? known : undefined

@@ -3,16 +3,22 @@
 import type { EntryReader } from '../../core-ports/entries.ts'
 import { inState } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
+import type { StoredIndex } from '../format/catalog.ts'
 import type { CatalogMemory } from '../format/known-catalog.ts'
 import { type Fields, rowsOf } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import { type EntrySource, pagesIn } from './entries.ts'
-import type { Remembered } from './misfits.ts'
 import type { QueryPlan } from './plan.ts'
 import type { QueryRange } from './ranges.ts'
 
 export type Decode = (row: EntryReader, definition: Definition) => Soon<Fields>
+
+/** An index that is checked for documents that it cannot hold (`misfits.ts`). */
+export type Checked = Pick<QueryPlan, 'collection' | 'isPlanned'> & { readonly index: StoredIndex }
+
+/** Gives documents among which are all those of one state. Undefined if they are not known. */
+export type Remembered = (checked: Checked) => Promise<{ readonly id: Uint8Array }[] | undefined>
 
 /** One state of a space, with the options of the call that reads it. */
 export interface State extends EntrySource {

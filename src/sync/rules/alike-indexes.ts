@@ -1,12 +1,12 @@
 /**
- * A rule that opens `['owner']` also lets a guest sort by `['owner', 'due']`: that index is *alike*,
- * because its first columns are encoded in the same way.
+ * A rule that opens `['owner']` also lets a guest sort by `['owner', 'due']`. That index is
+ * *alike*, because its first columns are encoded in the same way.
  *
  * U19  Only the index that a rule names decides what is readable. A guest learns of an entry in an
  *      alike index only while it may read the document. Others leave no trace, not even in the
  *      length of a page.
  *
- * There are such others: the rule's index may be unable to hold a document that the alike one holds.
+ * A document is such another one if the alike index holds it, and the rule's index cannot.
  */
 import type { ByteRange } from '../../base/bytes.ts'
 import { keyOfText, keyText } from '../../base/key-map.ts'
@@ -20,12 +20,11 @@ import {
   keyIn,
   prefixBytes,
 } from '../../collections/format/layout.ts'
-import { storedFields } from '../../collections/format/stored-document.ts'
+import { type StoredBytes, storedFields } from '../../collections/format/stored-document.ts'
 import { type EntrySource, pagesIn } from '../../collections/query/entries.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { keyBytesMax } from '../../core-ports/limits.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
-import type { DocumentRights } from './document-rights.ts'
 import { Prefixes, rangeOfPrefix } from './prefixes.ts'
 
 /** The parts of an index that a guest may ask for. */
@@ -52,7 +51,7 @@ export function alikeTo(named: StoredIndex, values: readonly Values[], all: read
     0,
     values.reduce((most, { count }) => Math.max(most, count), 0),
   )
-  // A deleted unique entry does not say whose it was, so each has to be that of a readable document.
+  // A deleted unique entry does not say whose it was, so its document has to be readable.
   const isExact = ({ columns, count }: Values): boolean =>
     count === named.on.length &&
     prefixBytes + columns.length + idBytesMax <= keyBytesMax &&
@@ -79,7 +78,7 @@ export async function* readableEntries(
   state: EntrySource,
   { number }: StoredCollection,
   range: ByteRange & { readonly reverse: boolean; readonly limit: number },
-  allowed: readonly DocumentRights[],
+  allowed: readonly { mayRead(key: Uint8Array, stored: StoredBytes): boolean }[],
 ): AsyncGenerator<{ readonly entry: EntryReader; readonly row: EntryReader }, undefined, undefined> {
   const { from, to, reverse, limit } = range
   const paging = { reverse, size: Math.min(limit, documentsAtOnce) }

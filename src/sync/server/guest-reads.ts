@@ -151,7 +151,7 @@ export class GuestReads {
 
   private stateOf(state: CoreSnapshot, allowed: readonly DocumentRights[]): GuestState {
     const source = new CoreStateReader(this.core, state, () => undefined)
-    const remembered = { misfits: this.documents!.misfits, version: state.version }
+    const remembered = this.documents!.misfits.at(state.version)
     return { source, options: newest, lock: undefined, allowed, remembered }
   }
 
