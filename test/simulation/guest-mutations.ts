@@ -100,6 +100,12 @@ export const guestMutations: readonly GuestMutation[] = [
     run: 'plans',
   },
   {
+    name: 'U19 an entry tells its version, from when its document was hidden',
+    file: 'src/sync/server/index-pages.ts',
+    edits: [['add(entry, !keysOnly, row)', 'add(entry, !keysOnly)']],
+    run: 'plans',
+  },
+  {
     name: 'U19 a commit adds the entries of hidden documents',
     file: 'src/sync/rules/alike-indexes.ts',
     edits: [['of isReadable ? entries : []', 'of entries']],

@@ -4,7 +4,8 @@
  *
  * U19  Only the index that a rule names decides what is readable. A guest learns of an entry in an
  *      alike index only while it may read the document. Others leave no trace, not even in the
- *      length of a page.
+ *      length of a page. An entry may date from a time when its document was hidden, so it counts
+ *      with the version of the document.
  *
  * A document is such another one if the alike index holds it, and the rule's index cannot.
  */

@@ -76,8 +76,8 @@ async function holds(tx: CoreTransaction, range: RangeCheck, { documents }: Read
     const state = { source: tx, options: readDefaults, lock: undefined }
     const asked = { from, to, reverse: false, limit: count + 1 }
     let found = 0
-    for await (const { entry } of readableEntries(state, alike.collection, asked, [documents!]))
-      if (entry.timestamp() > at || ++found > count) return false
+    for await (const { row } of readableEntries(state, alike.collection, asked, [documents!]))
+      if (row.timestamp() > at || ++found > count) return false
     return found === count
   }
   const cut = documents?.hidesIn(range) ? documents : undefined

@@ -35,11 +35,11 @@ export async function alikePage(
 ): Promise<Omit<CorePage, 'snapshot'>> {
   const { keysOnly, limit, follow } = request
   const packer = new EntryPacker()
-  const add = (reader: EntryReader, hasValue: boolean): void => {
+  const add = (reader: EntryReader, hasValue: boolean, dated = reader): void => {
     if (!reader.present) return packer.absent()
     const { bytes, valueFrom, valueTo } = reader
     const key = reader.key()
-    packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, hasValue ? valueTo : valueFrom)
+    packer.add(key, key.length, dated.timestamp(), bytes, valueFrom, hasValue ? valueTo : valueFrom)
   }
   if (request.with !== undefined)
     for (
@@ -52,7 +52,7 @@ export async function alikePage(
   for await (const { entry, row } of readableEntries(state, collection, request, state.allowed)) {
     if (count++ === limit || bytes >= documentBytesMax) return { entries: packer.finish(), done: false, last }
     bytes += row.valueTo - row.valueFrom
-    if (follow === undefined) add(entry, !keysOnly)
+    if (follow === undefined) add(entry, !keysOnly, row)
     else {
       add(row, true)
       last = entry.key().slice()
