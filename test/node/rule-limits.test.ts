@@ -120,6 +120,25 @@ test('a minimum of keys holds, and a later operation on a key stays the later on
     expect((await testRules(rules, { who: 'ada', state, write })).allowed).toBe(false)
 })
 
+test('a replay finds its own documents in a unique index, also while they swap their values', async () => {
+  const schema = z.object({ id: z.number(), rank: z.number() })
+  const ranked = { loans: collection({ schema, key: 'id', indexes: { byRank: { on: ['rank'], unique: true } } }) }
+  const seen: string[] = []
+  const allow: WriteRule['allow'] = async (_, __, read) => {
+    const found = await read.collections.loans!.find({ index: 'byRank', gte: 0, lte: 2 } as object)
+    seen.push(found.map(({ id, rank }) => `${id}:${rank}`).join(' '))
+    return true
+  }
+  const write = { loans: { collection: 'loans', allow } }
+  const { db } = await start(allow, { collections: ranked, write, read: () => ({ loans: true }) })
+  const { loans } = (db as unknown as Database<typeof ranked>).collections
+  await loans.insertMany(upTo(3).map(id => ({ id, rank: id })))
+  expect(seen.splice(0).slice(-2)).toEqual(['0:0', '0:0 1:1'])
+  await loans.updateMany({}, loan => ({ ...loan, rank: (loan.rank + 1) % 3 }))
+  const sorted = seen.slice(-2).map(text => text.split(' ').sort().join(' '))
+  expect(sorted).toEqual(['0:1 1:1 2:2', '0:1 1:2 2:2'])
+})
+
 describe('a project with its memberships', () => {
   const team = {
     projects: collection({ schema: z.object({ id: z.string() }), key: 'id' }),

@@ -55,11 +55,13 @@ class Run {
   /** What the user has seen of each call. */
   readonly outcomes: unknown[] = []
   private readonly drawn: RuleCase
+  private readonly hasIndex: boolean
   private readonly site: RuledSite
   private state: State = { teams: [], seats: [] }
 
   constructor(drawn: RuleCase, hasIndex: boolean) {
     this.drawn = drawn
+    this.hasIndex = hasIndex
     this.site = new RuledSite(drawn, hasIndex)
     const { role, policy, hasConstraints, index } = drawn
     this.lines.push(JSON.stringify({ role, policy, hasConstraints, index: hasIndex ? index : undefined }))
@@ -85,7 +87,11 @@ class Run {
     for (const { where, orderBy } of drawn.queries) {
       const query = { where: { ...where, user: 'me' as const }, orderBy }
       const outcome = await outcomeOf(() => db.collections.seats.find(query))
-      this.see(query, 'result' in outcome ? (outcome.result as Row[]).map(({ id }) => id) : outcome.code)
+      const found = 'result' in outcome ? (outcome.result as Row[]).map(({ id }) => id) : undefined
+      this.see(query, found ?? outcome)
+      const expected = this.state.seats.filter(row => matches(row, query.where)).map(({ id }) => id)
+      if (!isDeepStrictEqual(found?.toSorted(), expected))
+        this.fail(this.hasIndex ? 'Index' : 'Selection', `the query should find [${expected}]`)
     }
     await page.close()
   }
