@@ -3,16 +3,20 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isLevelRefusal } from '../base/levels.ts'
+import { LostConflicts } from '../core-ports/conflicts.ts'
 import { keysOf, newestIn } from '../core-ports/entries.ts'
 import { readOptions, timeoutMsDefault, transferMs } from '../core-ports/options.ts'
+import type { Backend, HostCalls, Intended } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
-import { writeVisibly } from '../database/live-query-registry.ts'
-import type { InnerCall } from '../database/transaction/inner-writes.ts'
+import { untilShown, writeVisibly } from '../database/live-query-registry.ts'
+import { type InnerCall, innerCall } from '../database/transaction/inner-writes.ts'
 import type { RangeCheck } from '../raft-group/state-machine/command.ts'
 import { hasFound } from '../raft-group/versioned.ts'
-import { emptyCatalog } from './format/catalog.ts'
+import { queryIntentOf, stepOf } from './drafted/intended.ts'
+import { collectionIn, emptyCatalog } from './format/catalog.ts'
 import { CatalogMemory, type KnownCatalog, outdatedIn } from './format/known-catalog.ts'
+import { encoded } from './format/values.ts'
 import { ChangedDocuments } from './live/changes.ts'
 import { LiveCollection } from './live/collection.ts'
 import { Background } from './maintenance/background.ts'
@@ -23,7 +27,9 @@ import { CallDefaults } from './schema/call-defaults.ts'
 import type { DefaultsIn } from './schema/defaults.ts'
 import type { Definition } from './schema/definitions.ts'
 import { type Announced, TotalsKeeper } from './totals/keeper.ts'
+import type { QueryWrite } from './write/by-query/query-write.ts'
 import { heldPauseMs, type PlannedWrite } from './write/change.ts'
+import type { Intent } from './write/intent.ts'
 import type { WriteOrder } from './write/order.ts'
 import { UnbuiltUnique } from './write/unbuilt-unique.ts'
 import { UniqueClaims } from './write/unique-claims.ts'
@@ -57,6 +63,8 @@ export class CollectionSpace {
   private creating: Promise<unknown> | undefined
 
   readonly isGuest: boolean
+  /** Undefined for peers and previews. */
+  private readonly host: HostCalls | undefined
   readonly claims: UniqueClaims | undefined
   /** Undefined for guests and previews. */
   readonly totals: TotalsKeeper | undefined
@@ -79,6 +87,7 @@ export class CollectionSpace {
     this.order = order
     this.isGuest = !builds
     this.core = core
+    this.host = isPreview ? undefined : (core as Partial<Backend>).calls
     this.source = source
     this.live = live
     this.transaction = transaction
@@ -169,17 +178,26 @@ export class CollectionSpace {
     this.onEvent({ type: 'outdated', collection: name })
   }
 
+  /** Undefined if this database has to select the documents itself. */
+  intentOf(definition: Definition, write: QueryWrite): Intent | undefined {
+    const { newest } = this.catalogs
+    const isScoped = newest !== undefined && collectionIn(newest.catalog, definition.name)?.open !== undefined
+    const isForHost = this.host !== undefined && !isScoped && innerCall(this.core) === undefined
+    return isForHost ? queryIntentOf(definition, write) : undefined
+  }
+
   /** The way of one write, within its time. */
   writing(
     { idempotencyKey, timeoutMs, allowsForSize = false }: Writing,
     inner: readonly (InnerCall | undefined)[] = [],
   ): WriteTarget {
-    const { core, catalogs } = this
+    const { core, catalogs, host } = this
     const beganMs = timeoutClock(core.clock).now()
     let untilMs = beganMs + timeoutMs
     const leftMs = (): number => Math.max(1, untilMs - timeoutClock(core.clock).now())
     /** The timeline of the data on which the write is planned. */
     let timeline = catalogs.timeline()
+    const lost = new LostConflicts()
     const send = async (
       { ops: all, entriesFrom, additions, checks, creates, level }: PlannedWrite,
       ranges: readonly RangeCheck[],
@@ -196,25 +214,39 @@ export class CollectionSpace {
         for (const call of inner) call?.onCommitted(this.name, { ops: all, additions }, version)
         return version
       } catch (error) {
-        if (!isHarmonyError(error, 'CONFLICT')) throw error
-        const isLate = timeoutClock(core.clock).now() >= untilMs
+        if (!isHarmonyError(error, 'CONFLICT')) throw lost.explaining(error)
+        const isLate = lost.add(timeoutClock(core.clock).now()) >= untilMs
         // A retryable one names a prepared transaction. One that has read the catalog keeps others
         // from creating a collection.
         if (error.retryable && (isLate || !creates)) throw error
         if (error.retryable)
           await new Promise<void>(resolve => void core.clock.after(Math.min(heldPauseMs, leftMs()), resolve))
         if (!isLate) return undefined
-        const message = `others changed the same documents for ${timeoutMs} ms; try again`
-        throw new HarmonyError('CONFLICT', message, { retryable: true })
+        throw lost.error('others keep changing the same documents')
       }
+    }
+    const intend = async (intent: Intent): Promise<Intended | undefined> => {
+      // A Blob takes the way of all values.
+      const value = encoded(intent)
+      if (value === undefined) return undefined
+      if (allowsForSize) untilMs += transferMs([{ type: 'put', key: new Uint8Array(), value }])
+      const done = await host!.intend(value, idempotencyKey, leftMs())
+      if (done !== undefined) await untilShown(core, done.version, untilMs)
+      return done
     }
     const look = async (keys: readonly Uint8Array[], consistency: 'linearizable' | 'local') => {
       timeline = catalogs.timeline()
-      return core.getMany(keys, readOptions({ consistency, timeoutMs: leftMs() }))
+      try {
+        return await core.getMany(keys, readOptions({ consistency, timeoutMs: leftMs() }))
+      } catch (error) {
+        throw lost.explaining(error)
+      }
     }
     return {
       catalogs,
       peek: key => core.peek(key),
+      // A transaction has to learn which rows its inner writes have changed.
+      host: host === undefined || inner.some(Boolean) ? undefined : { stepOf, intend },
       looksFirst: false,
       isGuest: this.isGuest,
       claims: this.claims,

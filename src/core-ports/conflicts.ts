@@ -39,3 +39,32 @@ export function retryableConflict(error: unknown): unknown {
   if (!isHarmonyError(error, 'CONFLICT') || error.retryable) return error
   return new HarmonyError('CONFLICT', `another write came first: ${error.message}`, { retryable: true, cause: error })
 }
+
+/** The conflicts of one call that tries again and again. Its last error has to name them. */
+export class LostConflicts {
+  private count = 0
+  private lastMs = Number.NEGATIVE_INFINITY
+  /** Of the fastest attempt. */
+  private attemptMs = Number.POSITIVE_INFINITY
+
+  /**
+   * Returns the time that the caller needs for another attempt. One that its time limit cuts short
+   * would leave the outcome unknown.
+   */
+  add(nowMs: number): number {
+    this.attemptMs = Math.min(this.attemptMs, nowMs - this.lastMs)
+    this.lastMs = nowMs
+    return ++this.count > 1 ? nowMs + 1.5 * this.attemptMs : nowMs
+  }
+
+  /** After several conflicts, they are why the time or a rate limit has run out. */
+  explaining(error: unknown): unknown {
+    const isSpent = (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'CONFLICT')) && error.retryable
+    return isSpent && !error.maybeCommitted && this.count > 2 ? this.error(error.message, error) : error
+  }
+
+  error(why: string, cause?: unknown): HarmonyError {
+    const message = `this call has lost too many conflicts with other writes (${this.count}): ${why}`
+    return new HarmonyError('CONFLICT', message, { retryable: true, cause })
+  }
+}

@@ -669,6 +669,16 @@ export interface HostCalls {
   readonly functions: UntypedCalls
   /** Takes `CollectionLayer.fields`, for the host. */
   declare(fields: (() => Uint8Array) | undefined): void
+  /**
+   * Sends an encoded `Intent` of collections. Undefined: this call has had no effect, and the
+   * caller has to compute the write. @throws As `Data.write`.
+   */
+  intend(intent: Uint8Array, idempotencyKey: string | undefined, timeoutMs: number): Promise<Intended | undefined>
+}
+
+export interface Intended {
+  readonly version: string
+  readonly result: unknown
 }
 
 /** The merge of a peer, whose device keeps the data and sends them to its host. */

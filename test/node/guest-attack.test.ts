@@ -18,7 +18,7 @@ const closed = encodeKey(['phone', 'Ada'])
 const range = encodeRange({ prefix: 'seat' })
 
 /** One of each type: the compiler finds a new one that is missing here. */
-const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type: Type } } = {
+const samples: { readonly [Type in RequestType]: GuestRequest & { type: Type extends 'intent' ? 'write' : Type } } = {
   get: { type: 'get', number: 1, at, keys: [key, encodeKey('seat')] },
   page: {
     type: 'page',
@@ -51,6 +51,17 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { readonly type:
     ],
     checks: [{ key, at: timestamp(1) }],
     ranges: [{ ...range, at: timestamp(9), count: 1 }],
+  },
+  intent: {
+    type: 'write',
+    number: 1,
+    serial: 1,
+    startVersion: 0,
+    idempotencyKey: 'k',
+    ops: [],
+    checks: [],
+    ranges: [],
+    intent: encodeValue({ collection: 'cards', terms: '', steps: [['delete', { id: 1 }]], query: {} }),
   },
   call: {
     type: 'call',

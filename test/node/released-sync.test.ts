@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
+import { increment } from '../../src/collections/operators.ts'
 import { limitOf } from '../../src/drafts/format/refusal.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { rules } from '../released/board.ts'
@@ -214,6 +215,30 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
       })
       await expect(cards.putMany([card('c'), card('secret')])).rejects.toMatchObject({ code: 'FORBIDDEN' })
       expect(await cards.find()).toMatchObject([card('a', 'b'), card('b', 'a')])
+    })
+
+  if (isAfter04(ofPage))
+    test.each(['member', 'guest'])('a %s uses operators and writes by query, also over a cut', async name => {
+      const { host, user } = await start({ guests: { limits: { writesBurst: 1000, requestsBurst: 1000 } } })
+      const { cards } = (await user(name)).collections
+      await cards.insertMany(['a', 'b', 'c'].map(id => ({ id, title: id, list: id, price: 0 })))
+      const raise = { price: increment(1) }
+      let price = 0
+      for (const answers of [Infinity, 0, 1]) {
+        proxy.cutAfter(answers)
+        const results = await Promise.all([1, 2, 3].map(() => cards.update('a', raise)))
+        expect(results.map(({ document }) => document.price)).toEqual([++price, ++price, ++price])
+        proxy.cutAfter(answers)
+        expect(await cards.updateMany({ where: { price: { gt: 0 } } }, raise)).toEqual({ count: 1 })
+        price++
+      }
+      for (const _ of [1, 2]) await cards.update('a', raise, { idempotencyKey: 'once' })
+      await expect(cards.update('z', raise)).rejects.toMatchObject({ code: 'ABSENT' })
+      await expect(cards.update('b', { ...raise, title: 'a' })).rejects.toMatchObject({ code: 'UNIQUE' })
+      expect(await cards.deleteMany({ where: { price: 0 } }, { atomic: false })).toEqual({ count: 2 })
+      expect(await cards.deleteMany({ where: { price: 0 } })).toEqual({ count: 0 })
+      expect(await host.use('home', own => own.collections.cards!.find())).toMatchObject([{ price: price + 1 }])
+      expect(proxy.connections()).toBeGreaterThan(2)
     })
 
   test('writes at once take effect once and in order around a refusal, also over a cut', async () => {

@@ -12,9 +12,9 @@ export const split = {
     extended: `
       *mutations across-spaces additions adoption backup backup-* busy-tabs cell cell-* cluster-second
       collections comebacks commit-kills copied-device copies crash-points damaged-* discarded-data
-      draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-live guest-plans
-      guest-screen guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2 levels lifetime*
-      lives locks lost-* meeting member-forks member-traffic members merge merge-*
+      draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-intents guest-live
+      guest-plans guest-screen guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2
+      levels lifetime* lives locks lost-* meeting member-forks member-traffic members merge merge-*
       missing-quorum move moving-adopters offline-apps old-* own-tests pipelined-writes pitfalls plans prepared
       prepared-spaces quiescence reach reloads replacing-import restored-outbox room-changes room-forms rooms
       rules screen servers share shared-tabs shared-tabs-writes slow-* snapshot* spaces successors survivors

@@ -88,6 +88,18 @@ export const guestMutations: readonly GuestMutation[] = [
     run: 'secrets',
   },
   {
+    name: 'U18 a write by query runs for a guest who reads a part of the collection',
+    file: 'src/sync/rules/intents.ts',
+    edits: [[' || documents.hidesIn({ from: prefix, to: undefined })', ' || prefix === undefined']],
+    run: 'secrets',
+  },
+  {
+    name: 'an intent edits a document that its guest may not read',
+    file: 'src/sync/rules/drafted-writes.ts',
+    edits: [[' && rights.documents?.mayRead(key, entry) === true', '']],
+    run: 'secrets',
+  },
+  {
     name: 'documents are read by their id alone',
     file: 'src/sync/server/guest-reads.ts',
     edits: [['documents.reduce((left, rights) => rights.visible(some, left), found)', 'found']],

@@ -11,6 +11,8 @@ import { hexEncode } from '../../src/base/hex.ts'
 import { timestamp } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
+import { definitionsOf } from '../../src/collections/schema/definitions.ts'
+import { type Intent, type Step, termsOf } from '../../src/collections/write/intent.ts'
 import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { encodeRange } from '../../src/core-ports/encoding/range.ts'
 import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
@@ -47,6 +49,7 @@ const rules = defineRules({
         return true
       },
     },
+    orders: { collection: 'orders', allow: (_who, { key }) => (key[0] as number) < keysOfAKind },
     phones: { prefix: ['phone'], allow: () => 'closed' },
   },
   guests: {
@@ -161,8 +164,24 @@ async function received(seed: number, isOther: boolean): Promise<Received> {
   }
   const at = { state: 0, staleMs: 0, seen: 0 }
   let serial = 0
+  const intentOf = (): Intent => {
+    const id = random.chance(0.7) ? 100 + random.below(100) : random.below(keysOfAKind)
+    const step = random.pick<Step>([
+      ['update', { version: 1, id, change: { owner: who } }],
+      ['put', { version: 1, document: { id, owner: who, text: 'own' } }],
+      ['delete', { id, names: { isBlind: random.chance(0.5) } }],
+    ])
+    const intent = { collection: 'orders', terms: termsOf(definitionsOf(collections)[0]!), steps: [step] }
+    const query = { where: random.chance(0.7) ? { text: `${marker}${random.below(10)}` } : { id } }
+    const ids = random.chance(0.2) ? [encodeKey(id)] : undefined
+    return random.chance(0.5) ? intent : { ...intent, query, ids }
+  }
   const requestOf = (number: number): GuestRequest => {
     const value = encodeValue(number)
+    if (random.chance(0.35)) {
+      const head = { number, serial: ++serial, startVersion: many, idempotencyKey: undefined }
+      return { type: 'write', ...head, ops: [], checks: [], ranges: [], intent: encodeValue(intentOf()) }
+    }
     switch (random.below(7)) {
       case 0:
         return { type: 'get', number, at, keys: [keyOf(), ...(random.chance(0.3) ? [keyOf()] : [])] }
@@ -215,7 +234,7 @@ async function received(seed: number, isOther: boolean): Promise<Received> {
       }
     }
   }
-  for (let number = 1; number <= 60 && !isOver; number++) {
+  for (let number = 1; number <= 90 && !isOver; number++) {
     const request = requestOf(number)
     if (request.type === 'next') watchOf.set(number, request.watch)
     socket.send(encodeRequest(request))

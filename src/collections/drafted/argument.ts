@@ -48,22 +48,12 @@ export function draftedArgument(
   isDrafted: (document: string) => boolean = () => true,
 ): DraftedArgument {
   const { name, key, version } = definition
-  const seen = (id: unknown, source?: 'screen' | 'commit'): Fields | undefined => {
-    const bytes = recent.sample(documentName(name, id), source)
-    return bytes && storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)
-  }
-  const namesOf = (kind: 'put' | 'update', id: unknown, fields: Fields): DeclaredNames => {
-    const left = leftBy(definition, fields)
-    const names = { ...namesOfDraft(definition, kind, fields, () => seen(id)), ...(left.length > 0 && { left }) }
-    return recent.recall(name, id) === undefined ? { ...names, isBlind: true } : names
-  }
+  const seen = (id: unknown, source?: 'screen' | 'commit') => sampleOf(recent, name, id, source)
   if (write === 'insert' || write === 'put') {
     const edit = insertOf(definition, first)
     if (!(edit instanceof Promise)) {
       const document = edit.decide(undefined) as Fields
-      return write === 'insert'
-        ? { version, document }
-        : { version, document, names: namesOf(write, document[key], document) }
+      return write === 'insert' ? { version, document } : replacingArgument(definition, document, recent)
     }
     edit.catch(() => {})
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)
@@ -83,7 +73,7 @@ export function draftedArgument(
     isDrafted(documentName(name, first)),
   )
   const names: DeclaredNames = {
-    ...namesOf(write, first, change),
+    ...namesOf(definition, write, first, change, recent),
     ...(previewed.length > 0 && { previewed }),
   }
   assertChange(definition, first, given, names['variants'] as Variant[] | undefined)
@@ -93,6 +83,31 @@ export function draftedArgument(
   const input = Object.fromEntries(inputs)
   const bytes = inputs.length === 0 ? undefined : encoded(input)
   return bytes !== undefined && bytes.length <= inputBytesMax ? { ...argument, input } : argument
+}
+
+/** The argument of `put`, for a document that has been validated. */
+export const replacingArgument = (definition: Definition, document: Fields, recent: RecentDocuments) => ({
+  version: definition.version,
+  document,
+  names: namesOf(definition, 'put', document[definition.key], document, recent),
+})
+
+function sampleOf(recent: RecentDocuments, name: string, id: unknown, source?: 'screen' | 'commit') {
+  const bytes = recent.sample(documentName(name, id), source)
+  return bytes && storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name)
+}
+
+function namesOf(
+  definition: Definition,
+  kind: 'put' | 'update',
+  id: unknown,
+  fields: Fields,
+  recent: RecentDocuments,
+): DeclaredNames {
+  const left = leftBy(definition, fields)
+  const seen = () => sampleOf(recent, definition.name, id)
+  const names = { ...namesOfDraft(definition, kind, fields, seen), ...(left.length > 0 && { left }) }
+  return recent.recall(definition.name, id) === undefined ? { ...names, isBlind: true } : names
 }
 
 /** Refuses what is wrong whatever the rest of the document is. The run validates the whole. */

@@ -33,6 +33,8 @@ export interface Edit {
   readonly mayDiffer?: boolean
   /** What it is likely to store, if that is known without the stored document. */
   readonly likely?: Fields
+  /** The changed fields of an update, unless it has a function. */
+  readonly change?: Fields | undefined
   /**
    * Returns what to store in place of the document that there is. Undefined: nothing.
    * @param bytes That document before its migration, if they are at hand.
@@ -147,7 +149,7 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
     if (last === undefined || !isSame(last.stored, stored)) last = { stored, result: carriedOut(updating(stored)) }
     return last.result
   }
-  return { id: encoded, kind: 'update', decide }
+  return { id: encoded, kind: 'update', decide, change: typeof taken === 'function' ? undefined : taken }
 }
 
 function* computed(definition: Definition, stored: Fields, change: Compute, defaults?: DefaultsIn): Steps<Fields> {

@@ -13,9 +13,11 @@
 import type { WrittenDocument } from '../../api/collection-types.ts'
 import type { AbortSignalLike } from '../../api/types.ts'
 import { captureContext } from '../../base/async-context.ts'
+import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { aborted } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import type { InnerCall } from '../../database/transaction/inner-writes.ts'
@@ -43,11 +45,16 @@ interface Limits {
   readonly inner?: InnerCall | undefined
 }
 
+/** Waits at a rate limit. Undefined: too many documents do so already. */
+type Pace = (handle: Handle) => Promise<unknown> | undefined
+
 type Written = WrittenDocument<Fields> | WrittenDocument<Fields>[]
 
 const callsAtOnce = 256
 /** How long a write waits for the function or the schema of a later call, which may wait for it. */
 const patienceMs = 50
+/** So many documents wait at a rate limit, and try again this often. A flood is refused. */
+const pacing = { lanes: 4, ms: 500 } as const
 
 class Call {
   readonly handle: Handle
@@ -163,6 +170,8 @@ class Lanes {
   private readonly arriving = new Set<Call>()
   /** By id. */
   private readonly lanes = new Map<string, Call[]>()
+  /** How many lanes wait at a rate limit. */
+  private paused = 0
 
   constructor(definition: Definition, onIdle: () => void) {
     this.definition = definition
@@ -238,10 +247,16 @@ class Lanes {
     for (let calls = nextIn(lane); calls.length > 0; calls = nextIn(lane)) {
       const { takeLane } = calls[0]!
       if (takeLane !== undefined) return takeLane(text)
-      lane.unshift(...(await written(this.definition, calls)))
+      lane.unshift(...(await written(this.definition, calls, this.pace)))
     }
     this.lanes.delete(text)
     this.endIfIdle()
+  }
+
+  private readonly pace: Pace = ({ core }) => {
+    if (this.paused >= pacing.lanes) return undefined
+    this.paused++
+    return pause(core.clock, pacing.ms).then(() => this.paused--)
   }
 
   private endIfIdle(): void {
@@ -268,7 +283,7 @@ function nextIn(lane: Call[]): readonly Call[] {
 }
 
 /** Settles the first calls with one write, and returns the others. Never rejects. */
-async function written(definition: Definition, calls: readonly Call[]): Promise<readonly Call[]> {
+async function written(definition: Definition, calls: readonly Call[], pace: Pace): Promise<readonly Call[]> {
   const { handle, limits, inContext } = calls[0]!
   const untilMs = calls.reduce((latest, call) => Math.max(latest, call.untilMs), Number.NEGATIVE_INFINITY)
   const batch = new CallBatch(calls, untilMs)
@@ -295,8 +310,20 @@ async function written(definition: Definition, calls: readonly Call[]): Promise<
     if (isRefusal && settled > 1) {
       for (const call of calls) call.startTimer()
       const half = settled >> 1
-      for (let part = calls.slice(0, half); part.length > 0; ) part = [...(await written(definition, part))]
+      for (let part = calls.slice(0, half); part.length > 0; ) part = [...(await written(definition, part, pace))]
       return calls.slice(half)
+    }
+    const { kind } = batch.edits[0]!
+    const pausing = isRateLimit(error) && (kind === 'update' || kind === 'put') ? pace(handle) : undefined
+    if (pausing !== undefined) {
+      // Later calls gather behind these, and all go out as one write.
+      const lateMs = timeoutClock(handle.core.clock).now() + 2 * pacing.ms
+      for (const call of calls) {
+        if (call.untilMs <= lateMs) call.fail(error)
+        call.startTimer()
+      }
+      await pausing
+      return calls
     }
     for (const call of calls.slice(0, settled)) call.fail(error)
   }
@@ -304,6 +331,9 @@ async function written(definition: Definition, calls: readonly Call[]): Promise<
   for (const call of left) call.startTimer()
   return left
 }
+
+const isRateLimit = (error: unknown): boolean =>
+  isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted && /PerSecond$/.test(detailsOf(error).limit ?? '')
 
 /** Settles a call with many documents. Never rejects. */
 async function manyWritten(definition: Definition, call: Call, many: ManyEdits): Promise<void> {

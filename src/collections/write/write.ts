@@ -5,6 +5,9 @@
  *
  * Several edits of one document go out as one write. It stores the last result, under the
  * conditions of all of them, so each edit succeeds or fails as it would alone.
+ *
+ * A guest or a member leaves an update with operators to its host (`intent.ts`). So it does with
+ * any other edit without a function, once that has lost a conflict.
  */
 
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
@@ -36,6 +39,7 @@ import {
   type StoredDocument,
 } from './change.ts'
 import { type Edit, rewriteOf } from './edits.ts'
+import { hasOperators, type IntentTarget, type Step, termsOf } from './intent.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
 import type { UniqueClaims } from './unique-claims.ts'
 
@@ -49,6 +53,8 @@ export interface WriteTarget extends RangeTarget {
   peek?(key: Uint8Array): PackedEntries | undefined
   /** Returns `look` for a member's replica, which may be outdated. Undefined: there is none. */
   replica?(): WriteTarget['look'] | undefined
+  /** Only for guests and members: lets their host compute the write. */
+  readonly host?: IntentTarget | undefined
   /** All conditions have to be read before `write`. */
   readonly looksFirst: boolean
   /** The write goes to a host, whose rules have to see the result of each edit. */
@@ -84,8 +90,10 @@ export interface Applied {
 }
 
 /** A write of a guest has at most this many results of one document, and ends at this size. */
-const guestResultsMax = 32
+export const guestResultsMax = 32
 const guestBytesMax = 64 * 1024
+/** A host answers an intent with the whole document, while a member sends rows as deltas. */
+const answerBytesMax = 16 * 1024
 
 /**
  * The document as the only edit of a batch has left it.
@@ -130,6 +138,10 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
     // The host confirms an error, too.
     const local = await look({ ...target, look: replica }, definition, id, []).catch(() => undefined)
     if (local !== undefined && collectionIn(local.known.catalog, definition.name) !== undefined) seen = local
+  }
+  if (target.host !== undefined && hasOperators(batch.edits[0]!) && sizeOf(seen?.stored) <= answerBytesMax) {
+    const applied = await appliedByHost(target.host, definition, batch, batch.edits.length, seen?.stored)
+    if (applied !== undefined) return applied
   }
   /** The document may be outdated, so what is wrong with it has to be found again. */
   let isAssumed = seen !== undefined
@@ -180,6 +192,14 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
       if (!isRepeat || kind === 'delete') return { version, outcomes }
       return { version, outcomes: [{ document: await documentOf(stored, definition) }] }
     }
+    if (target.host !== undefined && unseen.length === 0 && !isNew) {
+      const failed = outcomes.findIndex(outcome => 'error' in outcome)
+      // The host takes all edits or none, so one that fails here goes alone.
+      if (failed === 0 && !isAssumed) return { version: '', outcomes: outcomes.slice(0, 1) }
+      const most = failed < 0 ? outcomes.length : failed
+      const applied = await appliedByHost(target.host, definition, batch, most, seen.stored)
+      if (applied !== undefined) return applied
+    }
     // The conflict may be that of the catalog alone, and a guest may be allowed to read no more.
     const known: KnownCatalog =
       isNew && isAssumed && target.isGuest === true ? await lookAtCatalog(target, definition) : seen.known
@@ -195,6 +215,44 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
     if (isNew && unseen.length > 0 && !target.looksFirst && batch.edits.length === 1)
       seen = { ...seen, stored: undefined }
   }
+}
+
+const sizeOf = (stored: StoredBytes | undefined): number => (stored ? stored.valueTo - stored.valueFrom : 0)
+
+/**
+ * Sends the first edits as an intent. Undefined if they have not run.
+ * @param stored The document as it was seen last.
+ */
+async function appliedByHost(
+  host: IntentTarget,
+  definition: Definition,
+  batch: Batch,
+  most: number,
+  stored: StoredBytes | undefined,
+): Promise<Applied | undefined> {
+  const { name } = definition
+  const steps: Step[] = []
+  for (const edit of batch.edits.slice(0, Math.min(most, guestResultsMax, 1 + guestBytesMax / sizeOf(stored)))) {
+    const step = batch.isWithdrawn?.(steps.length) ? undefined : host.stepOf(definition, edit)
+    if (step === undefined) break
+    steps.push(step)
+  }
+  if (steps.length === 0) return undefined
+  let values: readonly (Uint8Array | null)[] = []
+  const write = async (): Promise<string | undefined> => {
+    const done = await host.intend({ collection: name, terms: termsOf(definition), steps })
+    values = done?.result as typeof values
+    return done?.version
+  }
+  const planned = steps.map(() => ({ document: undefined }))
+  const version = await (batch.send?.(planned, write) ?? write())
+  if (version === undefined) return undefined
+  const outcomes = values.map(bytes => ({
+    document: bytes ? storedFields({ bytes, valueFrom: 0, valueTo: bytes.length }, name) : undefined,
+  }))
+  const [key, value] = [keyIn(0, batch.edits[0]!.id), values.at(-1)]
+  remember(definition, value ? { type: 'put', key, value } : { type: 'delete', key }, outcomes.at(-1)!.document)
+  return { version, outcomes }
 }
 
 export function remember({ recent, name, key }: Definition, row: CoreOp, document: Fields | undefined): void {

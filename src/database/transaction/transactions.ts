@@ -7,7 +7,7 @@ import type { Isolation, Transaction, TransactionOptions } from '../../api/types
 import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { retryableConflict } from '../../core-ports/conflicts.ts'
+import { LostConflicts, retryableConflict } from '../../core-ports/conflicts.ts'
 import { optionsOf, transactionNames } from '../../core-ports/option-names.ts'
 import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
@@ -69,6 +69,7 @@ interface Call<T> {
   readonly inner: InnerCall | undefined
   /** For each read: in how many attempts the function's own inner write has outdated it. */
   ownConflicts: Map<string, number> | undefined
+  lost: LostConflicts | undefined
   /** The present attempt. Undefined once that has failed. */
   tx: CoreTransaction | undefined
   readonly resolve: (result: T) => void
@@ -141,6 +142,7 @@ export class Transactions {
         mayBeCommitted: false,
         inner: innerCall(this.core),
         ownConflicts: undefined,
+        lost: undefined,
         tx: undefined,
         resolve,
         reject,
@@ -226,9 +228,13 @@ export class Transactions {
     if (tx.isAcross && !call.run.isTracked) call.run = { ...call.run, isTracked: true }
     const { run, deadlineMs } = call
     const { hadConflict } = tx
-    const leftMs = deadlineMs - timeoutClock(this.core.clock).now()
-    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || mayRetry(error, run)))
-      throw hadConflict ? retryableConflict(error) : error
+    const nowMs = timeoutClock(this.core.clock).now()
+    if (hadConflict) call.lost ??= new LostConflicts()
+    const leftMs = deadlineMs - (hadConflict ? call.lost!.add(nowMs) : nowMs)
+    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || mayRetry(error, run))) {
+      const last = hadConflict ? retryableConflict(error) : error
+      throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)
+    }
     if (isHarmonyError(error, 'CONFLICT') && countOwnConflicts(call, tx) >= ownConflictsMax) throw ownConflict(error)
     const waits = !call.isSlow || call.retries % slowTurnEvery === 0
     if (hadConflict && this.conflicts > rareConflicts && !tx.isAcross && waits) {

@@ -7,6 +7,7 @@ import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
 import type { Backend, CoreContext, CoreWrite, CoreWritten, HostCalls, StatusSnapshot } from '../../core-ports/ports.ts'
 import { withTimeouts } from '../../core-ports/timeout-clock.ts'
+import { inOrder } from '../../database/blob-writes.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import { hostedAddress, parseGuestAddress } from '../protocol/guest-address.ts'
 import { historyIn } from '../protocol/history-fingerprint.ts'
@@ -57,6 +58,8 @@ export class GuestCore implements Backend {
     declare: fields => {
       this.declaration.source = fields
     },
+    intend: (intent, key, timeoutMs) =>
+      inOrder(this, [], timeoutMs, turn => this.writes.intend(intent, key, turn.timeoutMs)),
   }
   readonly merging: MemberMerging
   private readonly options: GuestCoreOptions

@@ -1,9 +1,10 @@
 /** Sends the writes, calls and drafts of a client to its host. */
 
 import type { Who } from '../../api/types.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { historyOf } from '../../core-ports/conflicts.ts'
 import type { Backend, CoreWrite, CoreWritten } from '../../core-ports/ports.ts'
+import { decodeArgument } from '../../drafts/format/arguments.ts'
 import { decodeInteger } from '../../raft-group/additions/addition.ts'
 import { hasFound, versionOf } from '../../raft-group/versioned.ts'
 import type { Sequence } from '../protocol/pipelining.ts'
@@ -12,6 +13,7 @@ import type { Declaration } from './declaration.ts'
 import type { DirectCall } from './direct-calls.ts'
 import { assertTakesBlobs } from './former-host.ts'
 import type { HostLink } from './host-link.ts'
+import { unknown } from './link-errors.ts'
 import type { Asking } from './pending-requests.ts'
 import { WriteSchedule } from './write-schedule.ts'
 import { WriteWindow } from './write-window.ts'
@@ -121,6 +123,33 @@ export class HostWrites {
     )
     const value = result && decodeInteger(result)
     return value === undefined ? { version } : { value, version }
+  }
+
+  /** As `HostCalls.intend`. */
+  async intend(intent: Uint8Array, idempotencyKey: string | undefined, timeoutMs: number) {
+    const { link } = this
+    // Offline, the caller's reads wait instead: an abort ends those without an effect.
+    if (!link.host?.about?.intents) return undefined
+    const numbered: Numbered = head => ({
+      ...head,
+      type: 'write',
+      idempotencyKey,
+      ops: [],
+      checks: [],
+      ranges: [],
+      intent,
+    })
+    try {
+      // Another history may have the effect of the first attempt from a merge, without its record.
+      const { version, result } = await this.inTurn(timeoutMs, intent.length, () => link.history, numbered)
+      if (result !== undefined) return { version, result: decodeArgument(result) }
+      // An earlier call has used the key. The caller's own write finds that, too.
+      if (idempotencyKey !== undefined) return undefined
+    } catch (error) {
+      if (isHarmonyError(error, 'CONFLICT') && !error.retryable) return undefined
+      throw error
+    }
+    throw unknown('the host no longer has its result')
   }
 
   /** @param readIn The history in which the conditions were read, if there are any. */

@@ -8,6 +8,7 @@ export interface Outgoing {
   readonly bytes: Uint8Array
   /** The version of the protocol that it needs. */
   readonly protocol: number
+  readonly isIntent?: boolean
   /** See `Asking`. */
   readonly history: string | undefined
   readonly user: string | undefined
@@ -15,13 +16,15 @@ export interface Outgoing {
 
 /** Sent, it would only end the connection, and be sent again over the next one. */
 export function refusalOf(
-  { bytes: { length }, protocol, history, user }: Outgoing,
+  { bytes: { length }, protocol, isIntent, history, user }: Outgoing,
   {
     host,
     history: present,
   }: { readonly host: (Welcome & { readonly protocol: number }) | undefined; readonly history: string },
 ): HarmonyError | undefined {
   if (host === undefined) return undefined
+  if (isIntent && (!host.about?.intents || length > host.messageBytes))
+    return conflict('this host takes no such intent')
   if (protocol > host.protocol)
     return new HarmonyError(
       'VERSION_MISMATCH',

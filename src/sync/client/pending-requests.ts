@@ -7,7 +7,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../platform.ts'
 import { type Answer, wrongAnswer } from '../protocol/answers.ts'
 import { refusesDraft, type Sequence, withSequence } from '../protocol/pipelining.ts'
-import { encodeRequest, type GuestRequest, versionFor } from '../protocol/requests.ts'
+import { encodeRequest, type GuestRequest, isIntent, versionFor } from '../protocol/requests.ts'
 import { errorOf, lost, type Outgoing, refusalOf, unknown } from './link-errors.ts'
 import type { Host } from './machine.ts'
 import { streamOf } from './transport.ts'
@@ -128,6 +128,7 @@ export class Requests {
         bytes: encodeRequest(asked),
         stream: streamOf(asked),
         protocol: versionFor(asked),
+        isIntent: isIntent(asked),
         history,
         user,
         isBound: connectionId !== undefined,

@@ -17,7 +17,7 @@
  *   19 watching  number | varint version | varint watch | varint fingerprint of its rights
  *   20 commits   number | packed batches (`core-ports/watch-batches.ts`)
  *   21 pong      number
- *   23 written   number | varint version | from version 2 on: [the result of a call, as a value]
+ *   23 written   number | varint version | from version 2 on: [a result, as a value]
  *   24 done      number | varint version | varint serial (0: none)
  *   25 inserted  number | varint count | varint checksum… | the rest of `written`, for which it
  *                stands if the call's record has `fields`, and it has inserted documents
@@ -184,6 +184,8 @@ export interface About {
   readonly live?: boolean | undefined
   /** The host answers with `compact`, and takes `fetch` and each `UploadRequest`. 0.4 does not. */
   readonly compact?: boolean | undefined
+  /** The host takes the request `intent`. 0.5 does not. */
+  readonly intents?: boolean | undefined
 }
 
 const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'string' | 'number' } = {
@@ -202,6 +204,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   records: 'boolean',
   live: 'boolean',
   compact: 'boolean',
+  intents: 'boolean',
 }
 
 export interface Welcome {

@@ -33,13 +33,15 @@
  *                  | varint count | { range | varint version | varint keys in it }…
  *                  | from version 2 on: [additions, if there are any:
  *                  `raft-group/additions/addition.ts`]
+ *   intent         number | varint serial | varint start | bool has key | [text idempotency key]
+ *                  | bytes value (`collections/write/intent.ts`). It decodes to a `write`.
  *   call           number | id128 outbox | varint serial | varint start | text name
  *                  | bytes argument | [bytes record (`draft-ids.ts`)]
  *   done           number | state | id128 outbox
  *   rows           number | bool continues | [bytes key after which it continues]
  *   changes        number | varint since | bool urgent (it does not wait for a commit)
  *   moreChanges    number
- *   pipelined      a head (`pipelining.ts`) | a whole write, invoke or call
+ *   pipelined      a head (`pipelining.ts`) | a whole write, intent, invoke or call
  *   acknowledge, recall   id128 outbox | varint serial
  *   fetch          number | varint from | varint length
  *   packed         bool draft | bool delta | bool base | payload (`payload.ts`)
@@ -102,6 +104,7 @@ export const requests = {
   write: { type: 26, needs: 'write', cost: 1 },
   call: { type: 27, needs: 'none', cost: 1 },
   invoke: { type: 29, needs: 'none', cost: 1, since: 2 },
+  intent: { type: 30, needs: 'write', cost: 1, since: 2 },
   done: { type: 28, needs: 'none', cost: 1 },
   rows: { type: 32, needs: 'member', cost: 1, since: 2 },
   changes: { type: 33, needs: 'member', cost: 1, since: 2 },
@@ -235,6 +238,8 @@ type PlainRequest =
       readonly additions?: readonly Addition[] | undefined
       readonly checks: readonly WriteCheck[]
       readonly ranges: readonly RangeCheck[]
+      /** In place of all rows and conditions. Only for a host with `About.intents`. */
+      readonly intent?: Uint8Array
     }
   | {
       readonly type: 'call'
@@ -286,11 +291,13 @@ type PlainRequest =
   | { readonly type: 'declare'; readonly fields: Uint8Array }
   | { readonly type: 'bye' }
 
-export type RequestType = GuestRequest['type']
+export type RequestType = keyof typeof requests
+const typeOnWire = (request: GuestRequest): RequestType => (isIntent(request) ? 'intent' : request.type)
+export const isIntent = (request: GuestRequest): boolean => request.type === 'write' && request.intent !== undefined
 export const firstVersionOf = (type: RequestType): number => (requests[type] as RequestSpec).since ?? 1
 /** The version of the protocol that a host needs for it. */
 export const versionFor = (request: GuestRequest): number =>
-  request.type === 'write' && request.additions !== undefined ? 2 : firstVersionOf(request.type)
+  request.type === 'write' && request.additions !== undefined ? 2 : firstVersionOf(typeOnWire(request))
 export type ReadRequest = GuestRequest & { readonly type: 'get' | 'page' | 'watch' }
 export type ReplicaRequest = GuestRequest & { readonly type: 'rows' | 'changes' | 'moreChanges' }
 export type WriteRequest = GuestRequest & { readonly type: 'write' }
@@ -345,7 +352,7 @@ const boundBytesMax = keyBytesMax + 1
 
 export function encodeRequest(request: GuestRequest): Uint8Array {
   if (request.type === 'pipelined') return withSequence(request.sequence, encodeRequest(request.write))
-  const writer = new ByteWriter(256).u8(requests[request.type].type)
+  const writer = new ByteWriter(256).u8(requests[typeOnWire(request)].type)
   if ('number' in request) writer.varint(request.number)
   switch (request.type) {
     case 'get':
@@ -469,15 +476,15 @@ export function decodeRequest(bytes: Uint8Array): GuestRequest | undefined {
 function readPipelined(reader: ByteReader): GuestRequest | undefined {
   const sequence = readSequence(reader)
   const type = typeOf.get(reader.u8())
-  if (type !== 'write' && type !== 'invoke' && type !== 'call') return undefined
+  if (type !== 'write' && type !== 'intent' && type !== 'invoke' && type !== 'call') return undefined
   return {
     type: 'pipelined',
     sequence,
-    write: readRequest(reader, type) as PlainRequest & { readonly type: typeof type },
+    write: readRequest(reader, type) as PlainRequest & { readonly type: Exclude<typeof type, 'intent'> },
   }
 }
 
-function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainRequest {
+function readRequest(reader: ByteReader, type: Exclude<RequestType, 'pipelined'>): PlainRequest {
   switch (type) {
     case 'get':
       return { type, number: reader.varint(), at: readSelector(reader), keys: readMany(reader, keysMax, readKey) }
@@ -515,13 +522,11 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
     case 'requestProgress':
     case 'unwatch':
       return { type, watch: reader.varint() }
+    case 'intent':
+      return { ...readWriteHead(reader), ops: [], checks: [], ranges: [], intent: readValue(reader) }
     case 'write':
       return {
-        type,
-        number: reader.varint(),
-        serial: within(reader, 1, Number.MAX_SAFE_INTEGER),
-        startVersion: reader.varint(),
-        idempotencyKey: reader.bool() ? reader.text(idempotencyKeyBytesMax) : undefined,
+        ...readWriteHead(reader),
         ops: readMany(reader, keysMax, readOp),
         checks: readMany(reader, keysMax, one => ({ key: readKey(one), at: timestamp(one.varint()) })),
         ranges: readMany(reader, writeRangesMax, one => ({
@@ -591,15 +596,24 @@ function readRequest(reader: ByteReader, type: PlainRequest['type']): PlainReque
   }
 }
 
+const readWriteHead = (reader: ByteReader) => ({
+  type: 'write' as const,
+  number: reader.varint(),
+  serial: within(reader, 1, Number.MAX_SAFE_INTEGER),
+  startVersion: reader.varint(),
+  idempotencyKey: reader.bool() ? reader.text(idempotencyKeyBytesMax) : undefined,
+})
+
 function writeWrite(
   writer: ByteWriter,
-  { serial, startVersion, idempotencyKey, ops, additions, checks, ranges }: WriteRequest,
+  { serial, startVersion, idempotencyKey, ops, additions, checks, ranges, intent }: WriteRequest,
 ): void {
   writer
     .varint(serial)
     .varint(startVersion)
     .bool(idempotencyKey !== undefined)
   if (idempotencyKey !== undefined) writer.text(idempotencyKey)
+  if (intent !== undefined) return void writer.bytes(intent)
   writer.varint(ops.length)
   for (const op of ops) {
     writer.bool(op.type === 'put').bytes(op.key)

@@ -58,8 +58,8 @@ export class GuestAdditions {
 }
 
 /** The result of a committed write that is one addition: its sum, encoded. */
-export const sumOfWrite = ({ sum }: CoreTransaction, { ops }: WriteRequest): Uint8Array | undefined =>
-  sum === undefined || ops.length > 0 ? undefined : encodeInteger(sum)
+export const sumOfWrite = ({ sum }: CoreTransaction, { ops, additions }: WriteRequest): Uint8Array | undefined =>
+  sum === undefined || additions === undefined || ops.length > 0 ? undefined : encodeInteger(sum)
 
 /**
  * What a guest is told of a refused addition, also of one to a total. Undefined for other errors.

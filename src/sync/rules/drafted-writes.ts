@@ -3,14 +3,15 @@
  * `db.collections`. So the same rights, rules and limits decide about it.
  */
 
-import { concatBytes } from '../../base/bytes.ts'
+import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
 import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
 import { fieldOf } from '../../collections/format/values.ts'
+import type { Definition } from '../../collections/schema/definitions.ts'
 import { formerOf } from '../../collections/write/write.ts'
-import { readDefaults } from '../../core-ports/options.ts'
+import { invalid, readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
@@ -19,6 +20,7 @@ import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
 import { baseOnRequest } from '../../drafts/format/built-in.ts'
 import { codeOf, refusalOf, refusedBy } from '../../drafts/format/refusal.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
 import { restoring } from './document-rights.ts'
@@ -31,6 +33,12 @@ interface Drafted {
   readonly request: CallRequest
 }
 
+/** A collection of the rules, in the state of a transaction. */
+export interface Place {
+  readonly definition: Definition
+  readonly prefix: Uint8Array
+}
+
 /**
  * @param rights In the state of the transaction.
  * @throws ForGuest, what refuses a draft, and the errors of the database.
@@ -41,6 +49,23 @@ export async function writeOfDraft(
   documents: HostDocuments | undefined,
   rights: ReadRights,
 ): Promise<{ readonly write: WriteRequest; readonly increments: boolean }> {
+  const place = await placeOf(tx, documents, collection)
+  const argument = decodeArgument(request.args)
+  const { op, check } = await runDraft(tx, place, { write, argument }, rights)
+  const { number, serial, startVersion } = request
+  const [ops, checks] = [op === undefined ? [] : [op], [check]]
+  return {
+    write: { type: 'write', number, serial, startVersion, idempotencyKey: undefined, ops, checks, ranges: [] },
+    increments: write === 'update' && storesIncrement(argument),
+  }
+}
+
+/** @throws ForGuest, and the errors of the database. */
+export async function placeOf(
+  tx: CoreTransaction,
+  documents: HostDocuments | undefined,
+  collection: string,
+): Promise<Place> {
   const definition = documents?.definitions.find(({ name }) => name === collection)
   if (documents === undefined || definition === undefined)
     throw new ForGuest(
@@ -52,24 +77,45 @@ export async function writeOfDraft(
   const prefix = documents.prefixOf(collection)
   const from = await documents.rightFrom(keys => tx.entriesOf(keys, readDefaults, undefined))
   if (prefix === undefined || from === Number.POSITIVE_INFINITY) throw new ForGuest(restoring())
-  const argument = decodeArgument(request.args)
+  return { definition, prefix }
+}
+
+interface Step {
+  readonly write: DraftedWrite
+  readonly argument: unknown
+  /** The result of the step before, in the same write. It has to be of the same document. */
+  readonly before?: CoreOp | undefined
+}
+
+/**
+ * Returns the row of the document, if that changes, and its version in the transaction.
+ * @throws As `writeOfDraft`.
+ */
+export async function runDraft(
+  tx: CoreTransaction,
+  { definition, prefix }: Place,
+  { write, argument, before }: Step,
+  rights: ReadRights,
+): Promise<{ readonly op: CoreOp | undefined; readonly check: WriteCheck }> {
   const edit = await (async () => draftedEdit(definition, write, argument))().catch(untilUpdated)
   if (fieldOf(argument, 'base') === baseOnRequest && needsBase(definition, argument))
     throw new ForGuest(
       new HarmonyError('VERSION_MISMATCH', 'this host has a newer schema; send the draft with its base'),
     )
   const key = concatBytes(prefix, edit.id)
+  if (before !== undefined && !equalBytes(before.key, key)) throw invalid('these edits are not of one document')
   const refusal = write === 'insert' ? undefined : rights.refusesKey(key)
   if (refusal !== undefined) throw new ForGuest(refusal)
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
   // U12: a document that is forbidden to the guest counts as absent.
-  const stored = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
+  const found = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
+  const stored = before === undefined ? found : before.type === 'put' ? wholeOf(before.value) : undefined
   // The delete of one that was on the screen would count as committed without its effect.
   const deletesSeen = write === 'delete' && fieldOf(fieldOf(argument, 'names'), 'isBlind') !== true
   if (deletesSeen && stored === undefined && rights.documents?.hidesIn({ from: key, to: undefined }))
     throw new HarmonyError(
       'ABSENT',
-      `"${collection}" has no document with this id that this guest may read; check the id, the permission, and whether it was deleted`,
+      `"${definition.name}" has no document with this id that this guest may read; check the id, the permission, and whether it was deleted`,
     )
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
@@ -79,14 +125,10 @@ export async function writeOfDraft(
     document === undefined
       ? stored && { type: 'delete', key }
       : { type: 'put', key, value: encodeDocument(document, definition) }
-  const { number, serial, startVersion } = request
-  const checks = [{ key, at: stored?.timestamp() ?? timestamp(0) }]
-  const ops = op === undefined ? [] : [op]
-  return {
-    write: { type: 'write', number, serial, startVersion, idempotencyKey: undefined, ops, checks, ranges: [] },
-    increments: write === 'update' && storesIncrement(argument),
-  }
+  return { op, check: { key, at: found?.timestamp() ?? timestamp(0) } }
 }
+
+const wholeOf = (bytes: Uint8Array) => ({ bytes, valueFrom: 0, valueTo: bytes.length })
 
 /** The page is newer than this host, so its draft waits. */
 function untilUpdated(error: unknown): never {

@@ -31,7 +31,7 @@ function objectsIn(request: WriteRequest | CallRequest): number {
   const values =
     request.type === 'call'
       ? [request.args, request.record ?? []]
-      : request.ops.flatMap(op => (op.type === 'put' ? [op.value] : []))
+      : [request.intent ?? [], ...request.ops.flatMap(op => (op.type === 'put' ? [op.value] : []))]
   let objects = 0
   for (const value of values) for (const byte of value) if (byte >= tagDate && byte <= tagNamedArray) objects++
   return objects

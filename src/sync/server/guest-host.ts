@@ -41,6 +41,7 @@ import type { SessionHost } from './session-requests.ts'
 import { SharedWatches } from './shared-watches.ts'
 import { StagedParts, type StagingHost } from './staged-parts.ts'
 import type { Destination, Entrant, GuestConnection, GuestLink, Inside, OpenRoom, Registration } from './way-in.ts'
+import { WriteTurns } from './write-turns.ts'
 
 export { overLimit } from '../protocol/errors.ts'
 export { proofBytesMax } from '../protocol/requests.ts'
@@ -172,7 +173,7 @@ export class GuestHost implements OpenRoom {
       writeRules: new WriteRules(ofRules),
       calls: new GuestCalls(ofRules),
       inForce,
-      writing: { ...writing, count: 0 },
+      writing: { ...writing, count: 0, turns: new WriteTurns(core.clock) },
     }
     this.oldRows = new OldRows(core, report, staged)
     core.context.guests = () => [...this.sessions].flatMap(({ who }) => who ?? [])

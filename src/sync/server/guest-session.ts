@@ -215,7 +215,7 @@ export class GuestSession implements Inside, Session {
               roomId,
               fields: true,
               records: true,
-              ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits) }),
+              ...(entrant.requested.pipelining && { writeWindow: writeWindowOf(requests.host.limits), intents: true }),
               renewal: entrant.requested.renewal,
               ...(entrant.requested.live && { live: true }),
               ...(entrant.requested.chunks && { chunks: true }),

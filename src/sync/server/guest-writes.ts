@@ -14,10 +14,12 @@ import { outsideScope } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { sharedError } from '../../base/shared-error.ts'
 import { AuthorFields } from '../../collections/inference/author-fields.ts'
+import { LostConflicts } from '../../core-ports/conflicts.ts'
 import { isNote } from '../../core-ports/merge-notes.ts'
 import { readDefaults } from '../../core-ports/options.ts'
-import { pause } from '../../core-ports/pause.ts'
+import { endsWithin, pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/format/built-in.ts'
@@ -27,13 +29,14 @@ import { parseVersion } from '../../raft-group/versioned.ts'
 import { errorAnswer, ForGuest, overLimit, overSize } from '../protocol/errors.ts'
 import { refusesDraft } from '../protocol/pipelining.ts'
 import { returnCall } from '../protocol/replicated-rows.ts'
-import { type CallRequest, idempotencyKeyIn, isDraft, type WriteRequest } from '../protocol/requests.ts'
+import { type CallRequest, idempotencyKeyIn, isDraft, isIntent, type WriteRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
 import { GuestAdditions, refusedAddition, sumOfWrite } from '../rules/additions.ts'
 import { checkConditions } from '../rules/conditions.ts'
 import { restoring } from '../rules/document-rights.ts'
 import { DocumentWrites, type DocumentWritesHost } from '../rules/document-writes.ts'
 import { asRefusal, writeOfDraft } from '../rules/drafted-writes.ts'
+import { writeOfIntent } from '../rules/intents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { noRights, type ReadRule } from '../rules/read-rule.ts'
 import type { Rules } from '../rules/rules.ts'
@@ -54,6 +57,7 @@ import type { SealedRows } from './sealed-rows.ts'
 import type { WriteAnswer } from './stored-outcomes.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
 import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
+import { claimsOf, type Turn, type WriteTurns } from './write-turns.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
@@ -70,8 +74,13 @@ export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly inForce: RulesInForce
   /** False while the room limits its writes a second, because it counts commits. */
   readonly mayShareCommits?: (() => boolean) | undefined
-  /** `count` is of the writes in this room that have no outcome. All rooms share the rest. */
-  readonly writing: { count: number; readonly places: FairSemaphore; readonly load: FairSemaphore }
+  /** `count` is of the writes in this room that have no outcome. Rooms share the semaphores. */
+  readonly writing: {
+    count: number
+    readonly turns: WriteTurns
+    readonly places: FairSemaphore
+    readonly load: FairSemaphore
+  }
 }
 
 export interface Writer extends Author {
@@ -97,12 +106,21 @@ interface Attempt {
   readonly backlog: Backlog | undefined
   readonly writes: [PendingWrite, ...PendingWrite[]]
   readonly writesMax: number
+  readonly contest: Contest
+}
+
+/** What the attempts of a write share. */
+interface Contest {
+  readonly lost: LostConflicts
+  /** From its first commit on. */
+  turn: Turn | undefined
 }
 
 interface Called {
   /** Encoded. */
   readonly result: Uint8Array
   readonly inserted?: Inserted | undefined
+  readonly scanned?: Uint8Array | undefined
 }
 
 /** A group takes no further write after this time, and waits no longer than `nestedMs` for one. */
@@ -112,6 +130,8 @@ const groupLimits = { writes: 128, ms: 50, nestedMs: 2_000 } as const
  */
 const aloneAfterMiss = 8
 const writeMs = 10_000
+/** A write that keeps losing ends so much earlier, while its caller still waits for the reason. */
+const answerMs = 1_500
 /** The next attempt takes a new state and new locks. */
 const repeated: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFLICT', 'SNAPSHOT_TOO_OLD', 'DEADLOCK'])
 const attemptsMax = 30
@@ -160,7 +180,9 @@ export class GuestWrites {
    */
   execute(first: PendingWrite, backlog?: Backlog): Promise<readonly WriteAnswer[]> {
     const { writing, tenant } = this.host
-    return this.inOrder(() => whileDecoded(writing.load, tenant, first.request, () => this.withRetries(first, backlog)))
+    const contest: Contest = { lost: new LostConflicts(), turn: undefined }
+    const run = () => this.withRetries(first, backlog, contest).finally(() => endTurn(contest))
+    return this.inOrder(() => whileDecoded(writing.load, tenant, first.request, run))
   }
 
   /**
@@ -171,7 +193,11 @@ export class GuestWrites {
     const store = async (tx: CoreTransaction): Promise<WriteAnswer> => {
       const ledger = await this.ledgerOf(tx, write)
       // A stranger without any allowed write must not cause rows.
-      if (ledger.tab === undefined) return refusal
+      if (ledger.tab === undefined) {
+        // K32: its page would write again, and nothing keeps the first attempt from committing.
+        if (isIntent(write.request) && refusal.type === 'error' && refusal.code === 'CONFLICT') throw undecided()
+        return refusal
+      }
       const earlier = await ledger.earlier(write)
       if (earlier !== undefined) return earlier
       ledger.assertMayRun(write)
@@ -205,7 +231,11 @@ export class GuestWrites {
     return written
   }
 
-  private async withRetries(first: PendingWrite, backlog: Backlog | undefined): Promise<readonly WriteAnswer[]> {
+  private async withRetries(
+    first: PendingWrite,
+    backlog: Backlog | undefined,
+    contest: Contest,
+  ): Promise<readonly WriteAnswer[]> {
     const { clock, writing, queue, mayShareCommits } = this.host
     const { request } = first
     const endMs = clock.now() + writeMs
@@ -215,13 +245,17 @@ export class GuestWrites {
     let writesMax: number = this.aloneLeft > 0 || mayShareCommits?.() === false ? 1 : groupLimits.writes
     this.aloneLeft = Math.max(0, this.aloneLeft - 1)
     for (let retries = 0; ; retries++) {
-      const attempt: Attempt = { backlog, writes: [first], writesMax }
+      const attempt: Attempt = { backlog, writes: [first], writesMax, contest }
       try {
         await this.time.available()
+        const due = contest.turn?.due
+        if (due !== undefined && !(await endsWithin(clock, Math.max(0, endMs - answerMs - clock.now()), due)))
+          throw behindOthers()
         return await this.inTransaction(Math.max(1, endMs - clock.now()), tx => this.commit(tx, attempt))
       } catch (error) {
         if (isHarmonyError(error) && error.maybeCommitted)
           for (const write of attempt.writes) write.mayBeCommitted = true
+        const neededMs = isHarmonyError(error, 'CONFLICT') ? contest.lost.add(clock.now()) + answerMs : clock.now()
         // Any write of a group may have caused the error. A smaller group also conflicts less.
         writesMax = Math.ceil(attempt.writes.length / 4)
         if (attempt.writes.length > 1) continue
@@ -229,14 +263,16 @@ export class GuestWrites {
         if (refusal !== undefined) throw refusal
         // After an unknown outcome, the next attempt finds out.
         const isRepeated = isHarmonyError(error) && (error.maybeCommitted ? leavesTrace : repeated.has(error.code))
-        if (!isRepeated || retries >= attemptsMax || clock.now() >= endMs) {
+        if (!isRepeated || retries >= attemptsMax || neededMs >= endMs) {
           // If it could not, the guest must not take the write for undone.
           const isUndecided = isHarmonyError(error) || (error instanceof ForGuest && error.error.retryable)
+          if (!first.mayBeCommitted && isHarmonyError(error, 'CONFLICT'))
+            throw new ForGuest(contest.lost.error('others keep changing what the host reads for it'))
           if (!first.mayBeCommitted || !isUndecided) throw error
           // An outbox repeats its call until a host knows. Other writes have callers who wait.
           throw isDraft(request) ? undecided() : new HarmonyError('COMMIT_UNKNOWN', error.message, { cause: error })
         }
-        await pause(clock, backoffMs({ minMs: 1, maxMs: 64 }, retries))
+        if (error !== behindOthers()) await pause(clock, backoffMs({ minMs: 1, maxMs: 64 }, retries))
       }
     }
   }
@@ -273,18 +309,31 @@ export class GuestWrites {
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
-    const own = ledger.addWrite(first, await this.run(tx, first, ledger, attempt))
+    const ran = await this.run(tx, first, ledger, attempt)
+    const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
     await this.host.turns.together()
     ledger.store(attempt.backlog)
     const { additions = [] } = tx.writes
+    const { contest } = attempt
+    const { turns } = this.host.writing
+    if (contest.turn === undefined) {
+      contest.turn = turns.take(claimsOf(tx))
+      if (contest.turn.due !== undefined) throw behindOthers()
+    }
     const committed = await tx.commit().catch(async error => {
-      const sent = request.type === 'write' ? request.ops : []
+      // The query may have lost against any write of its collection.
+      if (ran.scanned !== undefined && isHarmonyError(error, 'CONFLICT')) {
+        endTurn(contest)
+        contest.turn = turns.take(claimsOf(tx, ran.scanned))
+      }
+      const sent = request.type !== 'write' ? [] : isIntent(request) ? tx.writes.ops : request.ops
       const write = { additions, sent, rights: noRights, documents: this.host.documents }
       if (concealed(error, write) === error) throw error
       // The amount is that at the commit, so the rights must be as new.
       throw concealed(error, { ...write, rights: await this.writer.rights.latest().catch(() => noRights) })
     })
+    endTurn(contest)
     const version = parseVersion(committed.version) ?? 0
     // Its live results are to show what it may read after its own write. That stands in any case.
     await this.writer.rights.reach(version).catch(() => {})
@@ -358,6 +407,7 @@ export class GuestWrites {
     const { rules, readRule } = this.host
     const isMember = rules.access !== undefined && (await readRule.admits(this.writer.who, tx)) === 'member'
     const { rights } = this.writer
+    if (request.type === 'write' && isIntent(request)) return this.applyIntent(tx, request, isMember)
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
     if (isMember && request.name === returnCall) return { result: await this.host.sealed.takeBack(tx, request) }
     const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
@@ -379,6 +429,20 @@ export class GuestWrites {
     }
     if (isDraft(request)) this.recordDraft(tx, request, ledger)
     return this.call(tx, request)
+  }
+
+  private async applyIntent(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<Called> {
+    const { documents, limits } = this.host
+    const numbering = documents?.numbering
+    const rights = await this.writer.rights.in(tx.reads.version!, tx)
+    const resolving = writeOfIntent(this.host, { tx, rights, pause: this.time.pause }, request)
+    const { write, scanned, result } = await resolving.finally(() => {
+      // A refusal, too, may be about documents that are forbidden to the guest.
+      if (documents?.numbering !== numbering) throw new ForGuest(restoring())
+    })
+    if (hasLongValue(write, limits)) throw tooLong(limits)
+    await this.applyChecked(tx, write, isMember)
+    return { result: result(), scanned }
   }
 
   /** Runs a function of the rules. */
@@ -469,6 +533,15 @@ export class GuestWrites {
     await changed.write()
   }
 }
+
+function endTurn(contest: Contest): void {
+  contest.turn?.end()
+  contest.turn = undefined
+}
+
+const behindOthers = sharedError(
+  () => new HarmonyError('CONFLICT', 'other writes of the same keys come first', { retryable: true }),
+)
 
 const hasLongValue = ({ ops }: WriteRequest, { valueBytes }: GuestLimits): boolean =>
   ops.some(op => op.type === 'put' && op.value.length > valueBytes)

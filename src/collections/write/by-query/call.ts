@@ -1,5 +1,6 @@
 /**
- * `updateMany` and `deleteMany` outside transactions: one transaction, or one for each batch.
+ * `updateMany` and `deleteMany` outside transactions: one transaction, or one for each batch. A
+ * guest or a member first asks its host to run each (`../intent.ts`).
  *
  * K31 The call first waits for the earlier drafts that may touch its collection, because the user
  *     has chosen it by a screen that shows them. Later ones wait for the call.
@@ -18,6 +19,8 @@ import { innerCall } from '../../../database/transaction/inner-writes.ts'
 import type { Fields } from '../../format/layout.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import type { CollectionSpace } from '../../space.ts'
+import { type Intent, type Matches, noMatch } from '../intent.ts'
+import { lookAtCatalog } from '../write.ts'
 import { PatientSource } from './patient-source.ts'
 import { type QueryWrite, type QueryWriter, type QueryWritten, selectedIn } from './query-write.ts'
 import type { Group, Selected } from './selected.ts'
@@ -29,6 +32,8 @@ const batchSize = { first: 16, growth: 8, max: 1000 } as const
 const keysWanted = batchOpsMax / 2
 /** For a guest, half of what a host takes by default. */
 const bytesWanted = { peer: 2 * 1024 * 1024, guest: 128 * 1024 } as const
+/** Beyond the time of the fastest batch. A host lets a user's rules compute only now and then. */
+const msWanted = { peer: 2_500, guest: 500 } as const
 
 export class QueryCall {
   private readonly space: CollectionSpace
@@ -36,6 +41,8 @@ export class QueryCall {
   private readonly write: QueryWrite
   private readonly given: QueryWriteOptions
   private readonly patience: Patience
+  /** Undefined if this database has to select the documents itself. */
+  private readonly intent: Intent | undefined
   private count = 0
 
   /** @throws VALIDATION, ABORTED */
@@ -51,6 +58,7 @@ export class QueryCall {
     this.write = write
     this.given = given
     this.patience = { core: space.core, options: readOptions(given), signal: signalOf(given) }
+    this.intent = space.intentOf(definition, write)
   }
 
   async run(): Promise<{ count: number }> {
@@ -121,7 +129,9 @@ export class QueryCall {
   }
 
   private async inBatches(groups: Iterator<Group, undefined>): Promise<void> {
-    const bytesMax = this.space.isGuest ? bytesWanted.guest : bytesWanted.peer
+    const role = this.space.isGuest ? 'guest' : 'peer'
+    const clock = timeoutClock(this.space.core.clock)
+    let [beganMs, fastestMs] = [0, Number.POSITIVE_INFINITY]
     const waiting: Group[] = []
     let growth: number = batchSize.growth
     /** The failure of a smaller batch. A later document may give up the value. */
@@ -134,7 +144,11 @@ export class QueryCall {
       }
       const batch = waiting.slice(0, size)
       if (batch.length === 0) return
-      const written = await paced(this.patience, () => this.commit(this.write, batch.flat())).catch(error => {
+      const commit = (): Promise<QueryWritten> => {
+        beganMs = clock.now()
+        return this.commit(this.write, batch.flat())
+      }
+      const written = await paced(this.patience, commit).catch(error => {
         if (isHarmonyError(error, 'UNIQUE') && waiting.length > size) collision = error
         else if (batch.length === 1 || !mayPassIfSmaller(error)) throw error
         else if (collision !== undefined) throw isHarmonyError(error, 'TOO_LARGE') ? collision : error
@@ -151,20 +165,54 @@ export class QueryCall {
       }
       collision = undefined
       waiting.splice(0, size)
+      const tookMs = clock.now() - beganMs
+      fastestMs = Math.min(fastestMs, tookMs)
       this.report(written)
-      const factor = Math.min(growth, keysWanted / written.keys, bytesMax / written.bytes)
+      const spare = Math.min(fastestMs + msWanted[role], this.patience.options.timeoutMs / 2) / tookMs
+      // The time of a rule that counts grows with the square of the size.
+      const byTime = Math.min(spare, Math.sqrt(spare))
+      const factor = Math.min(growth, byTime, keysWanted / written.keys, bytesWanted[role] / written.bytes)
       size = Math.min(batchSize.max, Math.ceil(factor * size))
     }
   }
 
-  private commit(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten> {
+  private async commit(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten> {
     const { atomic: _, onProgress: __, ...options } = this.given
     const { name } = this.definition
+    const intent = this.intent && { ...this.intent, ids }
+    if (intent !== undefined) {
+      const clock = timeoutClock(this.space.core.clock)
+      const untilMs = clock.now() + this.patience.options.timeoutMs
+      const leftMs = (): number => Math.max(1, Math.ceil(untilMs - clock.now()))
+      // It counts as a write even without a match.
+      const only = { limit: 'writesPerSecond', untilMs }
+      const written = await paced(this.patience, () => this.onHost(intent, leftMs), only)
+      if (written !== undefined) return written
+      if (options.timeoutMs !== undefined) options.timeoutMs = leftMs()
+    }
     return this.space.transaction(
       tx => (tx.collections as Readonly<Record<string, QueryWriter>>)[name]!.writeByQuery(write, ids),
       // Beside busy writers, a smaller batch helps more than another attempt.
       ids !== undefined && ids.length > batchSize.first ? { ...options, retries: 2 } : options,
     )
+  }
+
+  /** Undefined if the host has declined. */
+  private async onHost(intent: Intent, leftMs: () => number): Promise<QueryWritten | undefined> {
+    const { core, signal } = this.patience
+    const target = this.space.writing({ idempotencyKey: idempotencyKeyOf(this.given), timeoutMs: leftMs() })
+    // A read waits for the connection.
+    if (core.statusSnapshot().cluster.health === 'no-quorum')
+      await unlessAborted(lookAtCatalog(target, this.definition), signal, false)
+    try {
+      const done = await unlessAborted(target.host!.intend(intent), signal, true)
+      if (done === undefined) return undefined
+      const [count, bytes] = done.result as Matches
+      return { count, keys: count * (1 + this.definition.indexes.length), bytes }
+    } catch (error) {
+      if (isHarmonyError(error, 'ABSENT') && error.message === noMatch) return { count: 0, keys: 0, bytes: 0 }
+      throw error
+    }
   }
 
   private report({ count }: QueryWritten): void {

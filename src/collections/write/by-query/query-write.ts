@@ -6,10 +6,11 @@
 
 import { HarmonyError } from '../../../base/errors.ts'
 import { keyText } from '../../../base/key-map.ts'
-import { EntryReader } from '../../../core-ports/entries.ts'
+import { EntryReader, type PackedEntries } from '../../../core-ports/entries.ts'
 import { batchOpsMax } from '../../../core-ports/limits.ts'
 import type { TransactionAccess } from '../../../database/collection-layer.ts'
 import type { AuthorCheck } from '../../../database/transaction/defaults.ts'
+import type { ReadAhead } from '../../../database/transaction/read-ahead.ts'
 import { catalogKey, encodeId, keyIn } from '../../format/layout.ts'
 import { isRecord } from '../../format/values.ts'
 import { documentIn, Filter, type Match, type Visit } from '../../query/filter.ts'
@@ -104,6 +105,35 @@ export interface Writing {
   readonly definition: Definition
 }
 
+/**
+ * The ids of the documents to write, in that order.
+ * @param earlier As `ids` of `QueryWriter`.
+ * @param look Reads these documents so that the commit checks them.
+ */
+export async function matchesIn(
+  state: State,
+  definition: Definition,
+  write: QueryWrite,
+  earlier: readonly Uint8Array[] | undefined,
+  look: (keys: readonly Uint8Array[]) => Promise<PackedEntries>,
+): Promise<readonly unknown[]> {
+  const { kind, query } = write
+  const ids = earlier ?? [...(await selectedIn(state, definition, write, batchOpsMax)).groups()].flat()
+  if (ids.length >= batchOpsMax) throw new HarmonyError('TOO_LARGE', `${kind} selects ${batchOpsMax} documents or more`)
+  const collection = ids.length === 0 ? undefined : (await planIn(state, definition, {})).plan?.collection
+  if (collection === undefined) return []
+  // It only tests documents, so an index would gain nothing.
+  const plan = new QueryPlan(definition, collection, query, { avoids: () => true })
+  const filter = new Filter(definition, plan, undefined)
+  const isSameState = earlier === undefined && state.isOne
+  const found: unknown[] = []
+  for (const row = new EntryReader(await look(ids.map(id => keyIn(collection.number, id)))); row.next(); ) {
+    const match = row.present ? await filter.placed(row) : undefined
+    if (match !== undefined && (isSameState || passes(plan, match))) found.push(match.document[definition.key])
+  }
+  return found
+}
+
 /** Writes all or nothing. @param earlier As `ids` of `QueryWriter`. */
 export async function writeByQuery(
   { access, target, definition }: Writing,
@@ -111,16 +141,15 @@ export async function writeByQuery(
   write: QueryWrite,
   earlier: readonly Uint8Array[] | undefined,
 ): Promise<QueryWritten> {
-  const { kind, query, change } = write
-  const ids = earlier ?? [...(await selectedIn(state, definition, write, batchOpsMax)).groups()].flat()
-  if (ids.length >= batchOpsMax) throw new HarmonyError('TOO_LARGE', `${kind} selects ${batchOpsMax} documents or more`)
+  const { kind, change } = write
   const written = { count: 0, keys: 0, bytes: 0 }
-  const collection = ids.length === 0 ? undefined : (await planIn(state, definition, {})).plan?.collection
-  if (collection === undefined) return written
-  // It only tests documents, so an index would gain nothing.
-  const plan = new QueryPlan(definition, collection, query, { avoids: () => true })
-  const keys = ids.map(id => keyIn(collection.number, id))
-  const ahead = await access.readAhead([catalogKey, ...keys])
+  let ahead: ReadAhead | undefined
+  const found = await matchesIn(state, definition, write, earlier, async keys => {
+    ahead = await access.readAhead([catalogKey, ...keys])
+    written.bytes = ahead.bytes.length
+    return access.look(keys, ahead)
+  })
+  if (found.length === 0) return written
   const measured: WriteTarget = {
     ...target,
     look: keys => access.look(keys, ahead),
@@ -131,14 +160,6 @@ export async function writeByQuery(
       written.bytes = Math.max(written.bytes, bytes)
       return target.write(planned, ranges)
     },
-  }
-  written.bytes = ahead.bytes.length
-  const filter = new Filter(definition, plan, undefined)
-  const isSameState = earlier === undefined && state.isOne
-  const found: unknown[] = []
-  for (const row = new EntryReader(await measured.look(keys)); row.next(); ) {
-    const match = row.present ? await filter.placed(row) : undefined
-    if (match !== undefined && (isSameState || passes(plan, match))) found.push(match.document[definition.key])
   }
   const edits = found.map(id =>
     kind === 'deleteMany' ? deleteOf(definition, id) : updateOf(definition, id, change, access.defaults),

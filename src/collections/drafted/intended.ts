@@ -1,0 +1,49 @@
+/** Gives a direct call the form of its draft, for a host to run (`write/intent.ts`). */
+
+import { unwrap } from '../../base/errors.ts'
+import { decodeKey } from '../../core-ports/encoding/key.ts'
+import { operandsOf } from '../../database/drafted-operators.ts'
+import type { Fields } from '../format/layout.ts'
+import { isSame } from '../format/values.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { QueryWrite } from '../write/by-query/query-write.ts'
+import type { Edit } from '../write/edits.ts'
+import { type Intent, type Step, termsOf } from '../write/intent.ts'
+import { draftedArgument, replacingArgument } from './argument.ts'
+import { RecentDocuments } from './recent-documents.ts'
+
+/** Undefined if only the page can run the edit, or if its run will tell what is wrong with it. */
+export function stepOf(definition: Definition, { id: encoded, kind, change, likely }: Edit): Step | undefined {
+  const { recent = new RecentDocuments() } = definition
+  try {
+    const [id] = unwrap(decodeKey(encoded))
+    if (kind === 'delete') return deletionOf(id)
+    if (kind === 'put') return [kind, replacingArgument(definition, likely!, recent)]
+    return change && ['update', updateArgument(definition, id, change, recent)]
+  } catch {
+    return undefined
+  }
+}
+
+/** Undefined as for `stepOf`. */
+export function queryIntentOf(definition: Definition, { kind, query, change }: QueryWrite): Intent | undefined {
+  if (query.filter !== undefined || typeof change === 'function') return undefined
+  const intent = { collection: definition.name, terms: termsOf(definition, query), query }
+  if (kind === 'deleteMany') return { ...intent, steps: [deletionOf(0)] }
+  try {
+    const argumentOf = () => updateArgument(definition, 0, change as Fields, new RecentDocuments())
+    const argument = argumentOf()
+    // What the schema draws, such as the id of a new element, is drawn for each document.
+    const input = isSame(argument, argumentOf()) ? {} : { change: operandsOf(change as Fields) }
+    return { ...intent, steps: [['update', { ...argument, ...input }]] }
+  } catch {
+    return undefined
+  }
+}
+
+const deletionOf = (id: unknown): Step => ['delete', { id, names: { isBlind: true } }]
+
+function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): object {
+  const { input: _, ...argument } = draftedArgument(definition, 'update', [id, change], recent, () => false)
+  return argument
+}

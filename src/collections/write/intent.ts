@@ -1,0 +1,52 @@
+/**
+ * What a guest or a member asks its host to do, in place of rows that it has computed itself. Such
+ * rows hold only if nothing has changed during a round trip, so on busy data they never commit.
+ *
+ * K32 A host that declines an intent has written nothing, and never will. The page then computes
+ *     the rows itself. So the errors of the schema and of the query are always those of the page.
+ */
+
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import type { Intended } from '../../core-ports/ports.ts'
+import type { DraftedWrite } from '../../database/collection-layer.ts'
+import { indexKeyOf } from '../format/catalog.ts'
+import type { GivenQuery } from '../query/given.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { Edit } from './edits.ts'
+
+/** A call in the form of its draft (`drafted/argument.ts`). */
+export type Step = readonly [write: DraftedWrite, argument: object]
+
+/**
+ * Without a query, the steps are edits of one document, and the result lists the document after
+ * each, encoded. With a query, the only step applies to each match, and the result is `Matches`.
+ */
+export interface Intent {
+  readonly collection: string
+  /** From `termsOf`. */
+  readonly terms: string
+  readonly steps: readonly Step[]
+  readonly query?: GivenQuery
+  /** As in `QueryWriter`. */
+  readonly ids?: readonly Uint8Array[] | undefined
+}
+
+export interface IntentTarget {
+  /** Undefined if the edit is not for a host. */
+  stepOf(definition: Definition, edit: Edit): Step | undefined
+  /** Undefined: the host has declined. */
+  intend(intent: Intent): Promise<Intended | undefined>
+}
+
+export type Matches = readonly [count: number, bytes: number]
+
+/** The message of the ABSENT with which a host answers a query without a match. */
+export const noMatch = 'no match'
+
+/** What has to be equal in the definitions of the page and of the host. */
+export function termsOf({ version, key, indexes }: Definition, query: GivenQuery = {}): string {
+  const named = indexes.filter(one => one.name === query.index || (one.words && query.match !== undefined))
+  return JSON.stringify([version, key, named.map(indexKeyOf)])
+}
+
+export const hasOperators = ({ change = {} }: Edit): boolean => Object.values(change).some(isOperator)

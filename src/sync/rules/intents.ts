@@ -1,0 +1,155 @@
+/**
+ * The intents of guests and members (`collections/write/intent.ts`). Each becomes the write that
+ * its page would send if it had the state of this transaction. So the same rights, rules and limits
+ * decide about it.
+ *
+ * U18  A write by query runs here only for a user who may read the whole collection. Its count, and
+ *      whether it is refused, would otherwise tell of hidden documents.
+ */
+
+import { concatBytes } from '../../base/bytes.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { CatalogMemory } from '../../collections/format/known-catalog.ts'
+import { KeyBudget } from '../../collections/query/key-budget.ts'
+import { matchesIn, type QueryWrite } from '../../collections/write/by-query/query-write.ts'
+import { strictQuery } from '../../collections/write/by-query/strict-query.ts'
+import { type Intent, type Matches, noMatch, termsOf } from '../../collections/write/intent.ts'
+import { guestResultsMax } from '../../collections/write/write.ts'
+import { conflict } from '../../core-ports/conflicts.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { PackedEntries } from '../../core-ports/entries.ts'
+import { batchOpsMax } from '../../core-ports/limits.ts'
+import { readDefaults } from '../../core-ports/options.ts'
+import type { CoreOp } from '../../core-ports/ports.ts'
+import type { ReadSource } from '../../database/reader.ts'
+import { bytesOf } from '../../database/transaction/own-writes.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { decodeArgument } from '../../drafts/format/arguments.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
+import type { WriteRequest } from '../protocol/requests.ts'
+import { type Place, placeOf, runDraft } from './drafted-writes.ts'
+import type { HostDocuments } from './host-documents.ts'
+import type { GuestLimits } from './limits.ts'
+import type { ReadRights } from './read-rights.ts'
+
+/** The work for a query grows with the product of its size and the rows that it reads. */
+const queryLimits = { bytes: 16 * 1024, rows: 2 * batchOpsMax, bytesRead: 16 * 1024 * 1024 } as const
+/** The documents may be large. */
+const keysAtOnce = 100
+
+interface IntentHost {
+  readonly documents: HostDocuments | undefined
+  readonly limits: GuestLimits
+}
+
+interface Run {
+  readonly tx: CoreTransaction
+  /** In the state of the transaction. */
+  readonly rights: ReadRights
+  /** Is awaited before each step that takes time. */
+  readonly pause: () => Promise<void>
+}
+
+export interface Resolved {
+  readonly write: WriteRequest
+  /** For a write by query: the prefix of its collection. */
+  readonly scanned: Uint8Array | undefined
+  /** Call it after the write. Encoded as a value. */
+  result(): Uint8Array
+}
+
+const declined = (): ForGuest => new ForGuest(conflict('the host leaves this write to the page'))
+
+/** @throws ForGuest, with ABSENT for a query without a match, and the errors of the database. */
+export async function writeOfIntent(host: IntentHost, run: Run, request: WriteRequest): Promise<Resolved> {
+  const resolved = await resolve(host, run, request).catch(error => {
+    // K32. A guest may send anything, and the app's schema may throw anything.
+    const reason = error instanceof ForGuest ? error.error : error
+    throw isTransient(reason) && (!isHarmonyError(reason, 'CONFLICT') || reason.retryable) ? error : declined()
+  })
+  // No rule would allow such a write, so it must not leave rows in the ledger.
+  if (resolved.write.ops.length === 0) throw new ForGuest(new HarmonyError('ABSENT', noMatch))
+  return resolved
+}
+
+async function resolve({ documents, limits }: IntentHost, run: Run, request: WriteRequest): Promise<Resolved> {
+  const { tx, rights, pause } = run
+  const intent = decodeArgument(request.intent!) as Intent
+  const { collection, terms, steps, query } = intent
+  const place = await placeOf(tx, documents, collection)
+  if (terms !== termsOf(place.definition, query) || steps.length > guestResultsMax) throw declined()
+  const [first] = steps
+  const all =
+    query === undefined
+      ? steps
+      : (await selected(place, intent, run)).map(id => [first![0], { ...first![1], id }] as const)
+  const ops: CoreOp[] = []
+  const checks: WriteCheck[] = []
+  let bytes = 0
+  for (const [write, argument] of all) {
+    if (!['put', 'update', 'delete'].includes(write)) throw declined()
+    await pause()
+    const before = query === undefined ? ops.at(-1) : undefined
+    const { op, check } = await runDraft(tx, place, { write, argument, before }, rights)
+    bytes += op === undefined ? 0 : bytesOf(op)
+    if (op === undefined || bytes > limits.messageBytes) throw declined()
+    ops.push(op)
+    if (before === undefined) checks.push(check)
+  }
+  // The schema of the host has the last word on the stored document.
+  const documentsAfter = () =>
+    [...ops.slice(0, -1), tx.writes.get(ops[0]!.key)].map(op => (op?.type === 'put' ? op.value : null))
+  return {
+    write: { ...request, ops, checks },
+    scanned: query && place.prefix,
+    result: () => encodeValue(query === undefined ? documentsAfter() : ([ops.length, bytes] satisfies Matches)),
+  }
+}
+
+/** The ids of the matches, in the order of their writes. */
+async function selected({ definition, prefix }: Place, intent: Intent, run: Run): Promise<readonly unknown[]> {
+  const { documents } = run.rights
+  const { steps, query: given, ids } = intent
+  if (!documents?.opens(definition.name) || documents.hidesIn({ from: prefix, to: undefined })) throw declined()
+  if (encodeValue(given).length > queryLimits.bytes || steps[0]![0] === 'put') throw declined()
+  const kind: QueryWrite['kind'] = steps[0]![0] === 'delete' ? 'deleteMany' : 'updateMany'
+  const state = {
+    source: bounded(run),
+    options: readDefaults,
+    lock: undefined,
+    catalogs: new CatalogMemory(),
+    isOne: true,
+  }
+  return new KeyBudget().run(definition, strictQuery(kind, definition, given), (budget, query = {}) =>
+    matchesIn({ ...state, budget }, definition, { kind, query }, ids, async keys =>
+      state.source.entriesOf(keys, readDefaults, undefined),
+    ),
+  )
+}
+
+/** Reads the transaction, up to `queryLimits`. */
+function bounded({ tx, pause }: Run): ReadSource {
+  let { rows, bytesRead }: { rows: number; bytesRead: number } = queryLimits
+  const count = async (entries: PackedEntries): Promise<PackedEntries> => {
+    rows -= entries.count
+    bytesRead -= entries.bytes.length
+    if (rows < 0 || bytesRead < 0) throw declined()
+    await pause()
+    return entries
+  }
+  return {
+    ended: () => tx.ended(),
+    async entriesOf(keys, options) {
+      const parts: PackedEntries[] = []
+      for (let at = 0; at < keys.length; at += keysAtOnce)
+        parts.push(await count(await tx.entriesOf(keys.slice(at, at + keysAtOnce), options, undefined)))
+      return { count: keys.length, bytes: concatBytes(...parts.map(({ bytes }) => bytes)) }
+    },
+    async pageOf(request) {
+      const page = await tx.pageOf(request, undefined)
+      await count(page.entries)
+      return page
+    },
+  }
+}

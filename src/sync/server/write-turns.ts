@@ -1,0 +1,82 @@
+/**
+ * Turns for the writes of a room's users that change the same keys. Of n such writes at once, one
+ * would commit and all others would run again, so the rules would run about n² / 2 times.
+ *
+ * Turns only save work. Each commit is still validated, and neither other hosts nor the app know
+ * them. So a write that is slow in its turn is no longer waited for.
+ */
+
+import { assert } from '../../base/assert.ts'
+import { keyText } from '../../base/key-map.ts'
+import { prefixBytes } from '../../collections/format/layout.ts'
+import { endsWithin } from '../../core-ports/pause.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import type { Clock } from '../../platform.ts'
+import { isRow } from '../protocol/rows.ts'
+
+const turnMsMax = 1_000
+
+/** By the text of a key, or of a collection's prefix: whether no other write may share it. */
+type Claims = ReadonlyMap<string, boolean>
+
+export interface Turn {
+  readonly claims: Claims
+  /** Resolves when it begins. Undefined: it has begun at once. */
+  readonly due: Promise<unknown> | undefined
+  /** Resolves when it has ended, or has lasted too long. */
+  passed(): Promise<unknown>
+  end(): void
+}
+
+/**
+ * What a transaction has both read and written. Blind writes never conflict.
+ * @param scanned The prefix of a collection in which any other write may cause a conflict.
+ */
+export function claimsOf({ reads, writes }: CoreTransaction, scanned?: Uint8Array): Claims {
+  const claims = new Map<string, boolean>()
+  for (const key of reads.keys) {
+    if (writes.get(key) === undefined) continue
+    if (isRow(key)) claims.set(keyText(key.subarray(0, prefixBytes)), false)
+    claims.set(keyText(key), true)
+  }
+  return scanned === undefined ? claims : claims.set(keyText(scanned), true)
+}
+
+export class WriteTurns {
+  private readonly clock: Pick<Clock, 'after'>
+  /** The turns that have not ended, by what they claim. */
+  private readonly lines = new Map<string, Set<Turn>>()
+
+  constructor(clock: Pick<Clock, 'after'>) {
+    this.clock = clock
+  }
+
+  /** Its turn begins after all earlier ones that it excludes, so no two wait for each other. */
+  take(claims: Claims): Turn {
+    const { lines, clock } = this
+    const before = new Set<Turn>()
+    for (const [name, isSole] of claims)
+      for (const other of lines.get(name) ?? []) if (isSole || other.claims.get(name)) before.add(other)
+    const due = before.size === 0 ? undefined : Promise.all(Array.from(before, other => other.passed()))
+    let onEnd!: () => void
+    const ended = new Promise<void>(resolve => {
+      onEnd = resolve
+    })
+    let passed: Promise<unknown> | undefined
+    const turn: Turn = {
+      claims,
+      due,
+      passed: () => (passed ??= Promise.resolve(due).then(() => endsWithin(clock, turnMsMax, ended))),
+      end() {
+        for (const name of claims.keys()) {
+          const line = lines.get(name)
+          assert(line?.delete(turn) === true, 'a turn ends once')
+          if (line.size === 0) lines.delete(name)
+        }
+        onEnd()
+      },
+    }
+    for (const name of claims.keys()) lines.set(name, (lines.get(name) ?? new Set<Turn>()).add(turn))
+    return turn
+  }
+}
