@@ -16,6 +16,7 @@ import { CoreStateReader } from '../database/snapshot.ts'
 import { innerCall } from '../database/transaction/inner-writes.ts'
 import { encodeId, type Fields } from './format/layout.ts'
 import { storedFields } from './format/stored-document.ts'
+import { fieldOf } from './format/values.ts'
 import { LiveCount } from './live/count.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live/query.ts'
 import { rewriteSome } from './maintenance/migration.ts'
@@ -262,8 +263,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
         if (isEmpty && !this.space.isGuest) await assertNoPathColumn(core, catalogs.newest, definition, query?.index)
         return found
       }) as Promise<T>
-    // Each spelling of a word may take a request.
-    const isPaced = this.space.isGuest && query?.match !== undefined
+    // Each spelling of a word may take a request, and so may each branch.
+    const isPaced = this.space.isGuest && (query?.match ?? fieldOf(query?.where, 'or')) !== undefined
     const reading = isPaced
       ? paced({ core, options: read, signal }, attempt, {
           limit: 'requestsPerSecond',

@@ -132,6 +132,8 @@ export interface CorePage {
    */
   readonly snapshot: string
   readonly done: boolean
+  /** Only from a host: pages with the same number are of one state. */
+  readonly version?: number
   /** For `count`. */
   readonly count?: number | undefined
   /** For `follow` and `count`, unless `done`: the last key of the range that the page covers. */

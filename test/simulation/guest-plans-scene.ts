@@ -68,7 +68,7 @@ export async function planScene({ indexes, opens, hasDrafts = false, seed = 0 }:
   const former = createDatabase(coreOf(host), undefined, { collections: collectionLayer(loose) }).collections.tasks
   const pass = (ms = 400) => advance(cluster, ms)
   return {
-    ...{ db, received, former, pass, tasks: db.collections.tasks },
+    ...{ db, world, received, former, pass, tasks: db.collections.tasks },
     run: <T>(work: Promise<T>) => cluster.run(work),
     goOffline: () => world.leave(host),
     async fill(count: number, taskOf: (id: number) => object) {

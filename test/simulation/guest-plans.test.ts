@@ -124,7 +124,10 @@ describe('or', () => {
     const first = await cost(() => tasks.page({ ...query, limit: 4 }))
     expect(idsOf(first.result.documents)).toEqual([0, 2, 3, 4])
     expect(first.bytes).toBeLessThan(10_000)
-    expect(idsOf(await run(tasks.find({ ...query, limit: 3, after: first.result.cursor })))).toEqual([6, 8, 9])
+    const second = await cost(() => tasks.find({ ...query, limit: 3, after: first.result.cursor }))
+    expect([idsOf(second.result), second.messages]).toEqual([[6, 8, 9], 2])
+    expect(idsOf(await run(tasks.find({ ...query, limit: 3, offset: 4 })))).toEqual([6, 8, 9])
+    expect(idsOf(await run(tasks.find({ ...query, limit: 3, reverse: true })))).toEqual([898, 897, 896])
     const [list, count] = [await shown(tasks.live({ ...query, limit: 3 })), await shown(tasks.liveCount(query))]
     await run(former.update(1, { readers: ['ada'] }))
     await run(former.update(0, { owner: 'bob', readers: [] }))
@@ -132,6 +135,20 @@ describe('or', () => {
     expect([idsOf(list.current), count.current, await run(tasks.count(query))]).toEqual([[1, 2, 3], 600, 600])
     await run(db.transaction(async tx => tx.put(['note'], await tx.collections.tasks.count(query))))
     expect(await run(db.get(['note']))).toBe(600)
+  })
+
+  it('finds a document that moves between its branches meanwhile', async () => {
+    const { world, tasks, former, run } = await planScene(setting)
+    world.latencyMs = undefined
+    const forms = [{ owner: 'ada' }, { readers: ['ada'] }]
+    await run(former.put({ id: 1, ...forms[1] }))
+    const move = async () => {
+      for (let i = 0; i < 200; i++) await former.put({ id: 1, ...forms[i % 2] })
+    }
+    const look = async () => {
+      for (let i = 0; i < 20; i++) expect(idsOf(await tasks.find(query))).toEqual([1])
+    }
+    await run(Promise.all([move(), look()]))
   })
 
   it.each([{ owner: 'bob' }, { done: true }, { owner: undefined }])('is refused with the branch %j', async branch => {

@@ -60,7 +60,7 @@ function scansForOffline(hasLoaded: Data['hasLoaded'], plan: QueryPlan): boolean
 
 /** The plan for a first request. Undefined if the known catalog allows none. */
 export function knownPlan(
-  { newest }: CatalogMemory,
+  { newest, isFiltered }: CatalogMemory,
   definition: Definition,
   query: GivenQuery | undefined,
 ): QueryPlan | undefined {
@@ -68,7 +68,9 @@ export function knownPlan(
   const isKnown = collection?.version === definition.version && collection.key === definition.key
   if (!isKnown || collection.isMigrating || needsLoading(definition)) return undefined
   const plan = new QueryPlan(definition, collection, query)
-  return plan.source === 'ids' || plan.source === 'index' ? plan : undefined
+  // Only a host tells whether the answers for several parts are of one state.
+  const parts = (isFiltered?.() && plan.parts) || [plan]
+  return parts.every(({ source }) => source === 'ids' || source === 'index') ? plan : undefined
 }
 
 /** The answer to a first request. Undefined if the plan has to be made again, in one state. */

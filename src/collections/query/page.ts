@@ -5,12 +5,13 @@ import { invalid, limitOf } from '../../core-ports/options.ts'
 import type { CorePage, CoreReadOptions } from '../../core-ports/ports.ts'
 import { originOf } from '../../database/equal-results.ts'
 import { collectionIn } from '../format/catalog.ts'
-import { catalogKey, type Fields } from '../format/layout.ts'
+import { catalogKey, encodeId, type Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { needsCheck, peekNoBlanks } from './blanks.ts'
 import { asStored, documentIn, Filter, type Visit } from './filter.ts'
 import { rowsFor } from './get.ts'
 import { checkedQuery, copyOfQuery, type GivenQuery } from './given.ts'
+import { IdSet } from './id-set.ts'
 import { Included } from './include.ts'
 import { firstPage, knownPlan, planIn } from './make-plan.ts'
 import { planWithoutCatalog, type QueryPlan } from './plan.ts'
@@ -75,6 +76,7 @@ export async function findAtOnce(
   // Other calls may learn of a newer catalog during the read.
   const at = catalogs.newest?.at
   const plan = knownPlan(catalogs, definition, query)
+  if (plan?.parts !== undefined) return unitedAtOnce({ core, catalogs }, options, plan, at)
   const first = plan?.branches?.[0] ?? plan
   const range = first && firstRange(first, definition.isOfGuest)
   if (plan === undefined || first === undefined || range === undefined) return undefined
@@ -86,6 +88,25 @@ export async function findAtOnce(
   // Spellings are often neighbours in the index, so that one page has the entries of all branches.
   const span = await core.scan(firstRequest(options, { ...range, ...spanOf(plan.ranges), limit: searchedMax }))
   return span.done ? wholeIn(span, at, definition, plan) : undefined
+}
+
+/** A guest has few snapshots, and each takes three more round trips. */
+async function unitedAtOnce(newest: Newest, options: CoreReadOptions, plan: QueryPlan, at: number | undefined) {
+  const { definition, limit, offset, includes } = plan
+  const parts = plan.parts!.filter(({ ranges }) => ranges.length > 0)
+  const ranges = parts.map(part => firstRange(part))
+  if (offset > 0 || limit === 0 || includes.length > 0 || ranges.includes(undefined)) return undefined
+  const pages = await Promise.all(parts.map((part, i) => firstPage(newest, options, part, ranges[i]!)))
+  const top = new TopMatches(limit, plan)
+  const seen = new IdSet()
+  for (const [i, page] of pages.entries()) {
+    const isSame = page?.version !== undefined && page.version === pages[0]!.version
+    const found = isSame ? wholeIn(page, at, definition, parts[i]!) : undefined
+    if (found === undefined) return undefined
+    for (const document of found)
+      if (seen.add(encodeId(document[definition.key], definition.key))) top.take({ document, place: undefined })
+  }
+  return top.sorted().map(({ match }) => match.document)
 }
 
 /**
@@ -106,7 +127,7 @@ export function peekDocuments(
     const { catalog, at } = catalogs.take(reader)
     if (collectionIn(catalog, definition.name) === undefined) return []
     const plan = knownPlan(catalogs, definition, query)
-    if (plan === undefined || (needsCheck(catalogs, plan) && !peekNoBlanks(core, plan))) return undefined
+    if (plan === undefined || plan.parts || (needsCheck(catalogs, plan) && !peekNoBlanks(core, plan))) return undefined
     if (plan.branches !== undefined && (plan.sorts || plan.offset > 0)) return undefined
     const found: Fields[] = []
     // Nothing is awaited, so all pages are of one state.

@@ -199,10 +199,10 @@ export class HostSource implements Source {
       { connectionId, timeoutMs },
     )
     this.see(answer.version)
-    const { entries, done, last } = answer
+    const { entries, done, last, version } = answer
     const mayBeAbsent = catalog || follow
     if ((!done && entries.count === 0) || !isPacked(entries, mayBeAbsent)) throw wrongAnswer()
-    const page = { entries, done, last, snapshot: nameOf(answer.state, this.link) }
+    const page = { entries, done, last, version, snapshot: nameOf(answer.state, this.link) }
     if (count === undefined) return page
     const beside = catalog ? 1 : 0
     return { ...page, count: count === 'entries' ? entries.count - beside : differentValues(entries, beside) }
