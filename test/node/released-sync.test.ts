@@ -120,7 +120,6 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
         read,
         write: {},
         calls: {},
-        access: undefined,
       } as Partial<Rules>)
       const put = (...some: [number, string, string[], string?][]) =>
         host.use('home', own =>
