@@ -21,7 +21,7 @@ async function delayed({ open, core }: Device, before: () => Promise<unknown>) {
   return open(plain, { write: request => before().then(() => core.write(request)) }).collections.notes
 }
 
-onDevice('an update that loses every conflict gives up at its timeout', async device => {
+onDevice('an update that loses every conflict gives up when its time is too short for another', async device => {
   const rival = device.open(plain).collections.notes
   const notes = await delayed(device, () => Promise.all([rival.update(1, append('r')), device.pause(400)]))
   await expect(notes.update(1, append('a'), { timeoutMs: 1000 })).rejects.toMatchObject({
@@ -29,7 +29,7 @@ onDevice('an update that loses every conflict gives up at its timeout', async de
     retryable: true,
     maybeCommitted: false,
   })
-  expect(await notes.get(1)).toEqual({ id: 1, text: 'rrr' })
+  expect(await notes.get(1)).toEqual({ id: 1, text: 'rr' })
 })
 
 onDevice('a call that times out within a shared write is told that it may be committed', async device => {
