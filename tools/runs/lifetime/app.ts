@@ -5,6 +5,7 @@
 import type { Database, Draft, Live, Transaction } from '../../../src/api/types.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { CollectionDefinitions } from '../../../src/index.ts'
+import { CardViews, cardMutators, cardsCollection, drawCardEdit } from './cards.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
 import { type Note, wrongResults } from './oracle/queries.ts'
@@ -50,6 +51,7 @@ export const collectionsOf = (release: Release, installation: Installation) =>
     ...notesAndLabels(release),
     ...(hasItems(installation.traits) && { items: itemsCollection(installation, versionOf(release)) }),
     ...(installation.traits.includes('operators') && { posts: postsCollection(versionOf(release)) }),
+    ...(installation.traits.includes('cards') && { cards: cardsCollection }),
   }) as CollectionDefinitions
 
 const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =>
@@ -58,6 +60,7 @@ const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =
 export const mutators = {
   stock,
   byQuery,
+  ...cardMutators,
   async book(tx: Transaction, { seat, edit }: { seat: string; edit: number }) {
     if ((await tx.get(['register', seat])) !== undefined) throw new Error('this seat is taken')
     tx.put(['register', seat], edit)
@@ -91,6 +94,8 @@ export interface Typist {
   readonly tags: readonly number[] | undefined
   readonly traits: readonly Trait[]
   readonly photoBytes: number
+  /** Undefined if the screen has no cards. */
+  readonly cards: { readonly isGuest: boolean } | undefined
 }
 
 const fieldsOf = (columns: readonly Column[], edit: number, id: string): Fields =>
@@ -116,7 +121,8 @@ export function manyNotes(release: Release, random: SeededRandom, edit: number):
 }
 
 export function drawEdit(typist: Typist, edit: number): Typed {
-  const { release, random, ids, tags, traits } = typist
+  const { release, random, ids, tags, traits, cards } = typist
+  if (cards !== undefined && random.chance(0.4)) return drawCardEdit(random, edit, cards.isGuest)
   if (traits.includes('queries') && ids.length > 0 && random.chance(0.2)) return drawQueryWrite(typist, edit)
   if (tags !== undefined && random.chance(0.4)) return drawPostEdit(random, tags, edit)
   if (hasItems(traits) && random.chance(0.5)) return drawItemEdit(typist, edit)
@@ -247,11 +253,13 @@ export async function readItems(db: AppDatabase, traits: readonly Trait[]) {
 
 /** The live results of a page. */
 export class View {
+  readonly cards: CardViews | undefined
   private readonly columns: readonly Column[]
   private readonly results
 
-  constructor(db: AppDatabase, release: Release, traits: readonly Trait[]) {
+  constructor(db: AppDatabase, release: Release, traits: readonly Trait[], isGuest: boolean) {
     const { notes, labels } = db.collections
+    this.cards = traits.includes('cards') ? new CardViews(db, isGuest) : undefined
     const isWider = release.includes('adds an index')
     this.columns = columnsOf(release)
     this.results = {
@@ -264,6 +272,7 @@ export class View {
       ...(hasItems(traits) && { items: db.collections.items.live(openItems) }),
       ...(traits.includes('operators') && { posts: db.collections.posts.live() }),
       ...(traits.includes('queries') && liveQueries(db)),
+      ...(this.cards && { board: this.cards.board }),
     }
   }
 

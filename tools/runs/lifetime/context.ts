@@ -66,6 +66,11 @@ export class Context {
     return this.history.losses.filter(({ device }) => device === undefined)
   }
 
+  /** No merge has put together documents of two histories. */
+  get isSerial(): boolean {
+    return this.history.merging.size === 0 || this.forks.length === 0
+  }
+
   /** The true date. */
   get wallMs(): number {
     return this.originMs + this.nowMs + this.skippedMs

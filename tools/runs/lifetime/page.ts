@@ -2,6 +2,7 @@
 
 import type { Draft } from '../../../src/api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import type { SeededRandom } from '../../../src/base/random.ts'
 import { type AppDatabase, sharedNotes, type Typed, View } from './app.ts'
 import { type Context, codeOf, said } from './context.ts'
 import { userOf } from './login.ts'
@@ -48,6 +49,7 @@ export class Page {
   /** Defined if it has opened the copy of another user: the edits that were made there. */
   private strayEdits: Edit[] | undefined
   private hasToken = false
+  private isFrameDue = false
   private readonly directWrites: Edit[] = []
   private readonly followed = new Set<string>()
 
@@ -177,7 +179,7 @@ export class Page {
     let shown: Screen['shown'] = 'does not open'
     if (state.type === 'failed') shown = `fails with ${said(state.error)}`
     else if (missing !== undefined) shown = `its result "${missing.name}" gives ${said(missing.error ?? 'nothing')}`
-    else if (state.type === 'open') shown = state.view.values
+    else if (state.type === 'open') shown = { ...state.view.values, ...state.view.cards?.faults(context.isSerial) }
     const doubted = this.waiting.filter(draft => draft.wouldBeRefused !== undefined)
     return {
       viewer,
@@ -196,6 +198,22 @@ export class Page {
   look(): void {
     const { screen } = this
     if (screen !== undefined) this.context.history.screens.push(screen)
+  }
+
+  private readonly requestFrame = (): void => {
+    if (this.isFrameDue) return
+    this.isFrameDue = true
+    void this.context.sleep(0).then(() => {
+      this.isFrameDue = false
+      this.look()
+    })
+  }
+
+  /** Its user opens a view of the cards, or closes one. */
+  browse(random: SeededRandom): void {
+    const cards = this.state.type === 'open' ? this.state.view.cards : undefined
+    if (cards === undefined || random.chance(0.5)) return
+    this.context.tell(`${this.viewer.name} ${cards.toggle(random, this.requestFrame)}`)
   }
 
   /** Why the page may still lack the data of its room. */
@@ -252,17 +270,9 @@ export class Page {
       this.strayEdits = []
       void context.sleep(noticeMs).then(() => this.fail(new HarmonyError('UNAUTHORIZED', 'its user notices that')))
     }
-    const view = new View(db, viewer.release, context.traits)
+    const view = new View(db, viewer.release, context.traits, viewer.isGuest)
     this.state = { type: 'open', db, view }
-    let isFrameDue = false
-    view.subscribe(() => {
-      if (isFrameDue) return
-      isFrameDue = true
-      void this.context.sleep(0).then(() => {
-        isFrameDue = false
-        this.look()
-      })
-    })
+    view.subscribe(this.requestFrame)
     db.drafts.subscribe(drafts => {
       for (const draft of drafts ?? []) this.follow(draft)
     })

@@ -114,6 +114,7 @@ const traitShares = {
   operators: 0.3,
   queries: 0.3,
   'impatient users': 0.5,
+  cards: 0.4,
 }
 
 export type Trait = keyof typeof traitShares
@@ -169,7 +170,7 @@ export const kindsWithLookups: readonly EventKind[] = [
 const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells', ...kindsWithLookups]
 
 /** Each is drawn from a random stream of its own. */
-const addedTraits: readonly Trait[] = ['operators', 'queries', 'impatient users']
+const addedTraits: readonly Trait[] = ['operators', 'queries', 'impatient users', 'cards']
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)

@@ -2,6 +2,7 @@
 import type { Transaction, Who } from '../../../src/api/types.ts'
 import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
 import { collectionsOf, jobs, mutators } from './app.ts'
+import { readableCards } from './cards.ts'
 import type { Context } from './context.ts'
 import { openItems } from './items.ts'
 import { authenticate, userOf } from './login.ts'
@@ -31,7 +32,11 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
     record(tx.who!, [args.edit ?? args.order?.match(/\d+/)?.[0]])
     return mutators[name as keyof typeof mutators](tx, args as never)
   }
-  const readable = mapNames(collections, name => name !== 'items' || { [openItems.index]: openItems.eq })
+  const { cards, ...others } = collections
+  const readable = [['register'], mapNames(others, name => name !== 'items' || { [openItems.index]: openItems.eq })]
+  const read = (
+    cards ? async (_, reader) => [...readable, ...(await readableCards(reader))] : () => readable
+  ) as NonNullable<Rules['read']>
   return {
     version,
     collections,
@@ -44,7 +49,7 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
       (guests.includes(userOf(id)) ? 'guest' : 'member'),
     members: { limits: forPhotos },
     ...((guests.length > 0 || traits.includes('write rules')) && { write: mapNames(collections, ruleFor) }),
-    ...(guests.length > 0 && { read: () => [['register'], readable], guests: { limits: forPhotos } }),
+    ...(guests.length > 0 && { read, guests: { limits: forPhotos } }),
   }
 }
 

@@ -9,6 +9,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { CellWorld } from '../hosts/cell.ts'
 import { HostMachine } from '../hosts/machine.ts'
 import { type AppDatabase, readItems, readRoom, sharedNotes, wholeNote } from './app.ts'
+import { insertCards, readCards } from './cards.ts'
 import { Context, said } from './context.ts'
 import { Device, type Place } from './device.ts'
 import { appEvents } from './events/app.ts'
@@ -186,6 +187,7 @@ class Life {
       if (hasItems(context.traits) && context.traits.includes('a bad document'))
         await page.db!.collections.items.insert(badItem)
       if (context.traits.includes('operators')) await page.db!.collections.posts.insert({ id: postId })
+      if (context.traits.includes('cards')) await insertCards(page.db!)
       if (schedule.some(({ kind }) => kindsWithLookups.includes(kind))) await page.db!.put(tickets.key, tickets.first)
       await this.settle()
       if (context.hasPeers) context.link = await page.db!.cluster.share({ via, witness: isWitnessed })
@@ -341,10 +343,14 @@ class Life {
       ...(await readRoom(db, context.newest)),
       ...(await readItems(db, context.traits)),
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
+      cards: context.traits.includes('cards') ? await readCards(db, context.isSerial) : undefined,
     })
-    const { values, jobRuns, items, stocked, wrong } = await (server?.use(read) ??
+    const { values, jobRuns, items, stocked, wrong, cards } = await (server?.use(read) ??
       context.within(60_000, read(devices[0]!.db!)))
-    const room = { ...values, ...wrong }
+    const room = { ...values, ...wrong, ...cards?.wrong }
+    for (const { state } of this.pages)
+      if (cards !== undefined && state.type === 'open')
+        Object.assign(room, await context.within(60_000, state.view.cards!.faultsAtRest(cards.isShared)))
     context.history.end = { room, items, stocked, jobRuns, screens: this.pages.map(({ screen }) => screen!) }
   }
 

@@ -15,16 +15,18 @@ export async function type(scene: Scene): Promise<void> {
   for (let left = random.pick([1, 1, 2, 5]); left > 0; left--) {
     const page = pageOf(scene)
     if (page === undefined) return
-    const { release } = page.viewer
+    const { release, isGuest } = page.viewer
+    page.browse(random)
     // Large photos make a run slow, and matter only where they take long.
     const photoBytes = device.line.shape.bytesPerMs < 100 ? 600_000 : 20_000
     if (photoBytes > 20_000) context.largePhotosSinceMs = Math.min(context.largePhotosSinceMs, context.nowMs)
     // A merge reports a conflict for anything else that two sides have written.
-    page.type((edit, { ids, items, tags }) =>
-      page.isApart
-        ? wholeNote('insert', release, edit)
-        : drawEdit({ release, random, ids, items, tags, traits: context.traits, photoBytes }, edit),
-    )
+    page.type((edit, view) => {
+      if (page.isApart) return wholeNote('insert', release, edit)
+      const { ids, items, tags } = view
+      const cards = view.cards?.board.current?.length ? { isGuest } : undefined
+      return drawEdit({ release, random, ids, items, tags, cards, traits: context.traits, photoBytes }, edit)
+    })
     await context.sleep(random.pick([0, 5, 100]))
   }
 }
