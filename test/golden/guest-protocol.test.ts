@@ -20,13 +20,15 @@ import {
   refusedMessage,
 } from '../../src/sync/protocol/errors.ts'
 import { handshakeOptionsIn, withHandshakeOptions } from '../../src/sync/protocol/handshake-options.ts'
-import { decodeRequest, encodeRequest, requests as requestTypes } from '../../src/sync/protocol/requests.ts'
+import { decodeRequest, encodeRequest, isIntent, requests as requestTypes } from '../../src/sync/protocol/requests.ts'
 import { expanded, ValueTable } from '../../src/sync/protocol/value-table.ts'
 import {
   compactHostMessages,
   compactRequests,
   features,
   hostMessages,
+  intentHostMessages,
+  intentRequests,
   liveHostMessages,
   liveRequests,
   negotiatedHostMessages,
@@ -45,6 +47,7 @@ describe.each([
   ['negotiated', features, negotiatedRequests, negotiatedHostMessages],
   ['live', features, liveRequests, liveHostMessages],
   ['compact', features, compactRequests, compactHostMessages],
+  ['intents', features, intentRequests, intentHostMessages],
 ])('%s', (file, options, ofGuest, ofHost) => {
   test('requests keep their bytes', () => {
     const samples = samplesIn(file, 'guest')
@@ -60,7 +63,9 @@ describe.each([
 })
 
 test('each type of request has a sample', () => {
-  const sampled = [...requests, ...negotiatedRequests, ...liveRequests, ...compactRequests].map(({ type }) => type)
+  const sampled = [...requests, ...negotiatedRequests, ...liveRequests, ...compactRequests, ...intentRequests].map(
+    one => (isIntent(one) ? 'intent' : one.type),
+  )
   expect(new Set(sampled)).toEqual(new Set(Object.keys(requestTypes)))
 })
 

@@ -99,7 +99,9 @@ async function scene(role: Role, more: Partial<Rules>) {
   let isOver = false
   /** Others view this post many times in each round trip. */
   async function keepBusy(id: number, everyMs = 100, posts = room): Promise<void> {
-    for (; !isOver; await sleep(everyMs)) void posts.update(id, { views: increment(1) }).catch(() => {})
+    // Chains of promises advance only with events. With few, the host would compute for ages.
+    for (let ms = 0; !isOver; ms += 5, await sleep(5))
+      if (ms % everyMs === 0) void posts.update(id, { views: increment(1) }).catch(() => {})
   }
   const end = (): void => {
     isOver = true
@@ -306,6 +308,21 @@ it('a guest whose conflicts have used up its rate limit is told of the conflicts
     const { posts } = (await page()).collections
     void keepBusy(0, 15)
     await expect(posts.update(0, post => ({ ...post, likes: 1 }))).rejects.toThrow(/too many conflicts.*PerSecond/)
+  }))
+
+it('K32 a page does not write again if the host cannot store that it has declined a repetition', () =>
+  play('guest', async ({ room, page, world, sleep }) => {
+    const { posts } = (await page()).collections
+    const liking = codeOf(posts.update(0, like))
+    await sleep(100)
+    world.cut()
+    expect(await liking).toBe('COMMIT_UNKNOWN')
+    // From its first commit on, the host has a record of this page.
+    await posts.insert({ id: 1 })
+    const again = codeOf(posts.update(0, like))
+    await sleep(100)
+    world.cut()
+    expect([await again, await room.count()]).toEqual(['ABSENT', 1])
   }))
 
 it('U18 a guest who reads a part of the collection changes only that part by query', () =>

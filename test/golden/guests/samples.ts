@@ -144,6 +144,23 @@ export const liveHostMessages: readonly HostMessage[] = [
   },
 ]
 
+/** What `About.intents` adds. */
+export const intentRequests: readonly GuestRequest[] = [
+  {
+    type: 'write',
+    number,
+    serial: 2,
+    startVersion: 5,
+    idempotencyKey: 'k',
+    ops: [],
+    checks: [],
+    ranges: [],
+    intent: encodeValue({ collection: 'c', terms: '[1,"id",[]]', steps: [['delete', { id: 0 }]], query: {} }),
+  },
+]
+
+export const intentHostMessages: readonly HostMessage[] = [{ ...welcome, about: { intents: true } }]
+
 export const negotiatedHostMessages: readonly HostMessage[] = [
   { ...welcome, about: { registration: 'r', writeWindow: 500, renewal: true, chunks: true, fields: true } },
   { type: 'refused', ...limit },
