@@ -26,6 +26,27 @@ const breaches: readonly Breach[] = [
   },
   {
     promise: 'Screen',
+    fault: 'a write by query leaves out a match',
+    likely: 'cards-of-three-users.json',
+    needs: ['cards'],
+    file: 'src/collections/write/by-query/query-write.ts',
+    edits: [['found.push(match.document[definition.key])', 'found[0] = match.document[definition.key]']],
+  },
+  {
+    promise: 'Screen',
+    fault: 'a guest keeps its rights when the data of its rule change',
+    likely: 'cards-of-three-users.json',
+    needs: ['cards', 'host'],
+    file: 'src/sync/server/rights-watch.ts',
+    edits: [
+      [
+        'await core.watch({ ranges, since',
+        'await core.watch({ ranges: [{ from: Uint8Array.of(1), to: Uint8Array.of(1, 0) }], since',
+      ],
+    ],
+  },
+  {
+    promise: 'Screen',
     fault: 'a committed draft runs again',
     likely: 'photos-on-narrow-lines.json',
     needs: ['link', 'narrow-line', 'power-failure'],

@@ -76,12 +76,14 @@ export const cardMutators = {
   },
 }
 
+const editKinds = ['toggle', 'toggle', 'sweep', 'sweep', 'scrap', 'scrap', 'keep', 'clear', 'share', 'share'] as const
+
 export function drawCardEdit(random: SeededRandom, edit: number, isGuest: boolean) {
-  const kind = random.pick(['toggle', 'toggle', 'sweep', 'sweep', 'scrap', 'scrap', 'keep', 'clear', 'share'] as const)
+  const kind = random.pick(editKinds)
   const isDraft = kind === 'scrap' || kind === 'keep' || random.chance(0.6)
   // A guest would see its own draft that closes the secret card.
   const id = kind === 'share' && !isGuest ? secretId : random.pick(boardIds)
-  const change = { isDone: random.chance(0.6), toggled: edit, swept: 0 }
+  const change = { isDone: random.chance(0.5), toggled: edit, swept: 0 }
   const atomic = random.chance(0.5)
   const run = (db: Drafting): Draft | Promise<unknown> => {
     if (kind === 'scrap') return draftsIn(db).insert(card(`x${edit}`, 'scraps'))
@@ -132,7 +134,7 @@ export class CardViews {
 
   /** Opens a view, or closes it. Returns what has happened. */
   toggle(random: SeededRandom, listener: () => void): string {
-    const name = random.pick(viewNames)
+    const name = this.isGuest && random.chance(0.3) ? 'secret' : random.pick(viewNames)
     const open = this.visits.get(name)
     open?.close()
     if (this.visits.delete(name)) return `closes the view "${name}"`
