@@ -1,4 +1,5 @@
 /** U17: a lookup by a claim that the user lacks fails, and other `undefined` conditions warn. */
+import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
@@ -83,6 +84,9 @@ test.each<[Who['claims'], (claims: Who['claims']) => unknown]>([
   [{ mail: undefined }, ({ mail }) => mail],
   [{ mail: null }, ({ mail }) => mail ?? undefined],
   [{}, claims => ('mail' in claims ? 'some' : undefined)],
+  [{ mail: '' }, ({ mail }) => mail || undefined],
+  [{ mail: [] }, ({ mail }) => Object(mail)[0]],
+  [{ accounts: [{ phone: '1' }] }, ({ accounts }) => Object(accounts)[0].mail],
 ])('a rule fails for the claims %j under any field, and only in that run', async (claims, mailIn) => {
   const allow = async (who: Who, { value }: { value: unknown }, read: RuleState) => {
     const desk = value === 'by claim' ? mailIn(who.claims) : undefined
@@ -103,4 +107,43 @@ test('a call may test a claim beside an optional condition, and its claims stay 
   const { call, errors } = await start({ calls: { list } }, claims)
   for (const _ of [1, 2]) expect(await call('list')).toEqual([claims, claims, claims])
   expect(errors).toEqual([expect.stringContaining('WARNING: the function "list"')])
+})
+
+test('a rule that copies the claims fails for a user who has none', async () => {
+  const allow = async (who: Who, _: unknown, read: RuleState) =>
+    (await byMail({ ...who, claims: { plan: 'free', ...who.claims } }, read)) === 0
+  const { db, errors } = await start({ write: { all: { prefix: [], allow } } })
+  await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  expect(errors).toEqual([expect.stringContaining('the user has no claims')])
+})
+
+test('a claim that is null does not find the documents without that field, unless that is meant', async () => {
+  const queries: Record<string, (who: Who) => object> = {
+    where: ({ claims: { mail } }) => ({ where: { mail } }),
+    eq: ({ claims: { mail } }) => ({ index: 'byMail', eq: [mail] }),
+    explicit: ({ claims: { mail } }) => ({ where: { mail: { eq: mail } } }),
+    own: ({ id, claims: { mail } }) => ({ where: { id, mail } }),
+    other: ({ claims: { mail } }) => ({ where: { desk: mail ?? null } }),
+  }
+  const allow = async (who: Who, { value }: { value: unknown }, read: RuleState) =>
+    (await staffIn(read).count(queries[value as string]!(who))) === 0
+  const { db, errors } = await start({ write: { all: { prefix: [], allow } } }, { mail: null })
+  for (const name of ['where', 'eq']) await expect(db.put('a', name), name).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  for (const name of ['explicit', 'own', 'other']) await db.put('a', name)
+  expect(errors).toEqual([lacksMail, lacksMail])
+})
+
+test('a rule may test an empty list beside a switch, and a call may store it', async () => {
+  const allow = async (who: Who, _: unknown, read: RuleState) =>
+    (who.claims.roles as string[]).includes('admin') ||
+    (await staffIn(read).count({ where: { desk: undefined } })) === 0
+  const calls: Rules['calls'] = { roles: tx => [tx.who.claims, structuredClone(tx.who.claims)] }
+  const { db, call } = await start({ write: { all: { prefix: [], allow } }, calls }, { roles: [] })
+  await db.put('a', 1)
+  expect(await call('roles')).toEqual([{ roles: [] }, { roles: [] }])
+})
+
+test('a log shows the values of the claims', async () => {
+  const { call } = await start({ calls: { log: tx => inspect(tx.who.claims) } }, { mail: 'eve@example.org' })
+  expect(await call('log')).toContain("mail: 'eve@example.org'")
 })

@@ -5,6 +5,8 @@
  * U17  A run of a rule fails if it has read a claim that the user lacks, and then looks something
  *      up with an `undefined` condition. A call has optional arguments, so it fails only if that
  *      condition has the claim's name. Any other `undefined` may be a switch, and gets a warning.
+ *      A claim that is `null` would find the documents without a value. So a bare `null` in the
+ *      field of that name fails too, unless the lookup also has the user's id.
  */
 import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'
@@ -15,15 +17,21 @@ import { isArray } from '../../core-ports/options.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
 import type { RulesHost } from './rules.ts'
 
-interface Gap {
+/** One value in a lookup. */
+interface Operand {
   /** Its place in the lookup, such as `where.email`. */
   readonly at: string
   /** The fields that it is about, as far as they are known. */
   readonly fields: readonly (string | undefined)[]
+  readonly value: unknown
+  /** It stands without an operator. */
+  readonly isBare?: boolean
 }
 
 /** `await` and `JSON.stringify` look for these in any object. */
 const probed: ReadonlySet<string> = new Set(['then', 'toJSON'])
+/** These give `undefined` as the element of an empty list. `includes` and `length` do not. */
+const picking: ReadonlySet<string | symbol> = new Set(['0', 'at', 'find', Symbol.iterator])
 /** The functions that have had their warning. All rooms of a host share its rules. */
 const warned = new WeakMap<object, Set<string>>()
 
@@ -32,7 +40,11 @@ export class ClaimGuard {
   private readonly host: Pick<RulesHost, 'rules' | 'report'>
   private readonly what: string
   private readonly isCall: boolean
-  private readonly lacking = new Set<string>()
+  /** The claims that the run has read in vain, each with what it has got. */
+  private readonly lacking = new Map<string, unknown>()
+  /** The rule has taken the claims of a user who has none. It may read from a copy of them. */
+  private lacksAll = false
+  private userId: string | undefined
   private failure: Error | undefined
 
   /** @param what Names the function for the operator. */
@@ -44,8 +56,14 @@ export class ClaimGuard {
 
   /** Runs the app's code, which cannot hide a failure by catching it. */
   async run<T>(who: Who, code: (who: Who) => T | Promise<T>): Promise<T> {
+    this.userId = who.id
+    const user = { ...who, claims: this.watchedClaims(who.claims) }
+    if (!this.isCall && isRecord(who.claims) && Object.keys(who.claims).length === 0)
+      hear(user, 'claims', () => {
+        this.lacksAll = true
+      })
     try {
-      return await code({ ...who, claims: this.watchedClaims(who.claims) })
+      return await code(user)
     } finally {
       this.assertNotFailed()
     }
@@ -53,16 +71,26 @@ export class ClaimGuard {
 
   /** Call it before each lookup. @throws TypeError, which only the operator sees. */
   check(lookup: Lookup, definition?: Definition): void {
-    for (const { at, fields } of gapsOf(lookup, definition)) {
+    const operands = [...operandsOf(lookup, definition)]
+    const hasUserId = operands.some(({ value }) => value === this.userId)
+    for (const { at, fields, value, isBare } of operands) {
+      if (value !== undefined && (value !== null || !isBare || hasUserId)) continue
       const isNamed = (claim: string): boolean => fields.some(one => one === claim || one?.endsWith(`.${claim}`))
-      const claim = [...this.lacking].findLast(one => !this.isCall || isNamed(one))
-      if (claim === undefined) this.warn(at)
-      else
-        this.failure ??= new TypeError(
-          `${at} is undefined, and the user lacks the claim "${claim}", so the lookup would find other users' data; check the claim first, and leave out a condition that is not needed`,
-        )
+      const claim = [...this.lacking].findLast(([name, got]) =>
+        value === null ? got === null && isNamed(name) : !this.isCall || isNamed(name),
+      )?.[0]
+      if (claim !== undefined) this.fail(`${at} is ${value}, and the user lacks the claim "${claim}"`)
+      else if (value === null) continue
+      else if (this.lacksAll) this.fail(`${at} is undefined, and the user has no claims`)
+      else this.warn(at)
     }
     this.assertNotFailed()
+  }
+
+  private fail(cause: string): void {
+    this.failure ??= new TypeError(
+      `${cause}, so the lookup would find other users' data; check the claim first, and leave out a condition that is not needed`,
+    )
   }
 
   private assertNotFailed(): void {
@@ -82,12 +110,12 @@ export class ClaimGuard {
   }
 
   private noted<T>(name: string | symbol, value: T): T {
-    if ((value ?? null) === null && typeof name === 'string' && !probed.has(name)) this.lacking.add(name)
+    if (isEmpty(value) && typeof name === 'string' && !probed.has(name)) this.lacking.set(name, value)
     return value
   }
 
   private watchedClaims(claims: Who['claims']): Who['claims'] {
-    if (isRecord(claims) || Object(claims) !== claims) return this.watched(claims, new Map())
+    if (isRecord(claims) || Object(claims) !== claims) return this.watched(claims, 'claims', new Map())
     // `authenticate` may return an instance of a class, whose methods need the original.
     const get = (target: object, name: string | symbol): unknown => {
       const value = Reflect.get(target, name)
@@ -97,35 +125,57 @@ export class ClaimGuard {
   }
 
   /** A copy whose prototype hears of absent names. `structuredClone` would refuse a proxy. */
-  private watched<T>(claims: T, copies: Map<unknown, unknown>): T {
-    if (!isRecord(claims)) return claims
+  private watched<T>(claims: T, own: string, copies: Map<unknown, unknown>): T {
     if (copies.has(claims)) return copies.get(claims) as T
+    if (isArray(claims)) return this.watchedList(claims, own, copies) as T
+    if (!isRecord(claims)) return claims
     const get = (target: object, name: string | symbol, receiver: unknown): unknown =>
       this.noted(name, Reflect.get(target, name, receiver))
     const has = (target: object, name: string | symbol): boolean => get(target, name, claims) !== undefined
     const copy = Object.create(new Proxy(Object.prototype, { has, get }))
     copies.set(claims, copy)
     for (const [name, given] of Object.entries(claims)) {
-      let value = this.watched(given, copies)
-      const set = (other: unknown): void => {
-        value = other
-      }
+      // An assignment would give `__proto__` another meaning.
+      const value = this.watched(given, name, copies)
+      Object.defineProperty(copy, name, { value, writable: true, enumerable: true, configurable: true })
       // `authenticate` may list a claim without a value.
-      Object.defineProperty(copy, name, {
-        get: () => this.noted(name, value),
-        set,
-        enumerable: true,
-        configurable: true,
-      })
+      if (isEmpty(value)) hear(copy, name, now => this.noted(name, now))
     }
     return copy
   }
+
+  private watchedList(list: readonly unknown[], own: string, copies: Map<unknown, unknown>): unknown[] {
+    const copy: unknown[] = []
+    copies.set(list, copy)
+    for (const element of list) copy.push(this.watched(element, own, copies))
+    const get = (target: object, name: string | symbol): unknown => {
+      if (picking.has(name)) this.noted(own, undefined)
+      return Reflect.get(target, name)
+    }
+    return list.length > 0 ? copy : Object.setPrototypeOf(copy, new Proxy(Array.prototype, { get }))
+  }
 }
 
-function* gapsOf(lookup: Lookup, definition: Definition | undefined): Iterable<Gap> {
+const isEmpty = (value: unknown): boolean => (value ?? '') === ''
+
+/** Reports each read of a property. A log then shows no value for it. */
+function hear(object: object, name: string, onRead: (value: unknown) => void): void {
+  let value: unknown = Reflect.get(object, name)
+  Object.defineProperty(object, name, {
+    get() {
+      onRead(value)
+      return value
+    },
+    set(other) {
+      value = other
+    },
+  })
+}
+
+function* operandsOf(lookup: Lookup, definition: Definition | undefined): Iterable<Operand> {
   if ('total' in lookup) {
     const { by = [] } = definition?.declaredTotals?.find(({ name }) => name === lookup.total) ?? {}
-    return yield* gapsInColumns(lookup.values, 'values', by)
+    return yield* operandsInColumns(lookup.values, 'values', by)
   }
   const { query } = lookup
   if (typeof query !== 'object' || query === null) return
@@ -134,31 +184,32 @@ function* gapsOf(lookup: Lookup, definition: Definition | undefined): Iterable<G
   const columns = named?.on ?? [definition?.key]
   const bounded = [columns[isArray(eq) ? eq.length : 0]]
   // `start` and `end` are those of a scan.
-  const parts: Record<string, Gap['fields']> = { where: [], filter: [], start: [], end: [], eq: columns }
+  const parts: Record<string, Operand['fields']> = { where: [], filter: [], start: [], end: [], eq: columns }
   for (const name of boundNames) parts[name] = bounded
   parts['match'] = named?.words ?? []
   for (const [at, fields] of Object.entries(parts))
-    if (at in query && Reflect.get(query, at) === undefined) yield { at, fields }
-  yield* gapsInColumns(eq, 'eq', columns)
+    if (at in query && Reflect.get(query, at) === undefined) yield { at, fields, value: undefined }
+  yield* operandsInColumns(eq, 'eq', columns)
   assertOrFits(where)
-  yield* gapsInWhere(where, 'where')
+  yield* operandsInWhere(where, 'where')
 }
 
-function* gapsInColumns(values: unknown, at: string, columns: Gap['fields']): Iterable<Gap> {
-  if (isArray(values)) for (const [i, value] of values.entries()) yield* gapsInTest(value, `${at}[${i}]`, columns[i])
+function* operandsInColumns(values: unknown, at: string, columns: Operand['fields']): Iterable<Operand> {
+  if (isArray(values))
+    for (const [i, value] of values.entries()) yield* operandsInTest(value, `${at}[${i}]`, columns[i])
 }
 
-function* gapsInWhere(where: unknown, at: string): Iterable<Gap> {
+function* operandsInWhere(where: unknown, at: string): Iterable<Operand> {
   if (!isRecord(where)) return
   for (const [name, test] of Object.entries(where)) {
-    if (name !== 'or' || !isArray(test)) yield* gapsInTest(test, `${at}.${name}`, name)
-    else for (const [i, branch] of test.entries()) yield* gapsInWhere(branch, `${at}.or[${i}]`)
+    if (name !== 'or' || !isArray(test)) yield* operandsInTest(test, `${at}.${name}`, name)
+    else for (const [i, branch] of test.entries()) yield* operandsInWhere(branch, `${at}.or[${i}]`)
   }
 }
 
 /** A value, or operators such as `{ not: { anyOf: [] } }`. */
-function* gapsInTest(test: unknown, at: string, field: string | undefined, depth = 0): Iterable<Gap> {
-  if (test === undefined) yield { at, fields: [field] }
-  else if (depth < 3 && (isRecord(test) || isArray(test)))
-    for (const [name, one] of Object.entries(test)) yield* gapsInTest(one, `${at}.${name}`, field, depth + 1)
+function* operandsInTest(test: unknown, at: string, field: string | undefined, depth = 0): Iterable<Operand> {
+  if (!isRecord(test) && !isArray(test)) yield { at, fields: [field], value: test, isBare: depth === 0 }
+  else if (depth < 3)
+    for (const [name, one] of Object.entries(test)) yield* operandsInTest(one, `${at}.${name}`, field, depth + 1)
 }
