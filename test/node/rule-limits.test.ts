@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { collection, testRules } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
 import type { Database } from '../../src/api/types.ts'
-import type { RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
+import type { Change, RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 
 const collections = {
   loans: collection({
@@ -180,6 +180,36 @@ describe('a project with its memberships', () => {
     })
     expect([(await db.collections.seats.get('app:bob'))?.chair, errors]).toEqual([true, []])
   })
+})
+
+test.each<[string, (change: Change) => unknown]>([
+  ['a spread', change => ({ ...change })],
+  ['a rest', ({ type: _, ...rest }) => rest],
+  ['a log', change => JSON.stringify(change)],
+])('a limit holds although %s copies change.all', async (_, copy) => {
+  const { db } = await start(async (_, change, read) => {
+    copy(change)
+    return (await count(read)) < 3 || refused.reason
+  })
+  await expect(db.collections.loans.insertMany(loansOf(4))).rejects.toMatchObject(refused)
+})
+
+test('a rule may add the operations of a copy of its change', async () => {
+  const { db } = await start(async (_, { ...copy }, read) => (await count(read)) + copy.all.length <= 3)
+  await db.collections.loans.insertMany(loansOf(3))
+})
+
+test('a write may replace all documents of a minimum, but not only delete them', async () => {
+  const { db, room } = await start(async (_, { type }, read) => type === 'put' || (await count(read)) > 1 || 'keep one')
+  await room.collections.loans.insertMany(loansOf(3))
+  const replace = (ids: number[]) =>
+    db.transaction(async ({ collections: { loans } }) => {
+      for (const id of upTo(3)) await loans.delete(id)
+      for (const id of ids) await loans.insert({ id, by: 'ada' })
+    })
+  await expect(replace([])).rejects.toMatchObject({ reason: 'keep one' })
+  await replace([7])
+  expect(await room.collections.loans.find()).toEqual([{ id: 7, by: 'ada' }])
 })
 
 test('a guest with thousands of rights has each of them, and no other', async () => {

@@ -4,9 +4,9 @@
  * there if it has queried what another operation of the write changes.
  *
  * U16  A replay allows nothing. It refuses a write that fails in the given order, and also with the
- *      refused operations first: a write may remove the role that allows it. A deletion that is
- *      refused only for deletions in another collection passes, because no order may exist for a
- *      project and its memberships.
+ *      refused operations first or last: a write may remove the role that allows it, or replace all
+ *      documents of a minimum. A deletion that is refused only for deletions in another collection
+ *      passes, because no order may exist for a project and its memberships.
  */
 import { isInRange } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -44,7 +44,11 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
     const outdated = this.outdated()
     const first = await this.refusedIn(given, outdated)
     if (first.size === 0) return first
-    const second = await this.refusedIn(this.withFirst([...first.keys()]), outdated)
+    const refused = [...first.keys()]
+    const second = await this.refusedIn(this.withFirst(refused, given), outdated)
+    if (second.size === 0) return second
+    const last = this.withFirst(refused.toReversed(), given.toReversed()).toReversed()
+    if (last.some((i, at) => i !== at) && (await this.refusedIn(last, outdated)).size === 0) return new Map()
     // The caller knows only the given order, but a removed role there is not the real reason.
     const reasons = new Set([...second.values()].map(({ reason }) => reason))
     const confirmed = [...first].filter(([, { reason }]) => reasons.has(reason))
@@ -70,12 +74,12 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
   }
 
   /** The steps on one key keep their order, so that the replay ends in the state of the write. */
-  private withFirst(refused: readonly number[]): number[] {
+  private withFirst(refused: readonly number[], given: readonly number[]): number[] {
     const textAt = (i: number): string => keyText(this.steps[i]!.row.key)
-    const lastRefused = new Map(refused.map(i => [textAt(i), i]))
-    const isMoved = (i: number): boolean => i <= (lastRefused.get(textAt(i)) ?? -1)
-    const given = [...this.steps.keys()]
-    return [...given.filter(isMoved), ...given.filter(i => !isMoved(i))]
+    const places = new Map(given.map((i, at) => [i, at]))
+    const lastRefused = new Map(refused.map(i => [textAt(i), places.get(i)!]))
+    const isMoved = (i: number, at: number): boolean => at <= (lastRefused.get(textAt(i)) ?? -1)
+    return [...given.filter(isMoved), ...given.filter((i, at) => !isMoved(i, at))]
   }
 
   private async refusedIn(order: readonly number[], judged: ReadonlySet<number>): Promise<Map<number, Refusal>> {

@@ -239,14 +239,9 @@ export class WriteRules {
     await pause()
     const before = { reads: reader.reads.length, queried: reader.queried.length, afters: reader.afters }
     let hasSeenAll = false
-    const others = {
-      get all() {
-        hasSeenAll = true
-        return all
-      },
-    }
-    // A spread would look at the document.
-    const change = Object.defineProperties(others, Object.getOwnPropertyDescriptors(one)) as Change
+    const change = withAll(one, all, () => {
+      hasSeenAll = true
+    })
     const verdict = await reader
       .run(this.host, name, who, user => rule.allow(user, change, reader))
       .catch(error => !isEarly?.() && this.failureOf(error, name, report))
@@ -272,6 +267,33 @@ export class WriteRules {
     report(new RuleCrash(`the rule "${name}" has thrown`, error))
     return failed
   }
+}
+
+/**
+ * A rule that looks at `change.all` is not replayed. A spread or a log reads that property too, and
+ * must not switch a limit off. So a copy gets a list that counts as seen only when it is used.
+ */
+function withAll(one: Omit<Change, 'all'>, all: Change['all'], onSeen: () => void): Change {
+  let isCopying = false
+  const get = (list: object, name: string | symbol): unknown => {
+    if (name === 'toJSON') return () => all
+    onSeen()
+    return Reflect.get(list, name)
+  }
+  const others = {
+    get all() {
+      if (!isCopying) onSeen()
+      const list = isCopying ? new Proxy(all, { get }) : all
+      isCopying = false
+      return list
+    },
+  }
+  const ownKeys = (change: object): (string | symbol)[] => {
+    isCopying = true
+    return Reflect.ownKeys(change)
+  }
+  // A spread would look at the document.
+  return new Proxy(Object.defineProperties(others, Object.getOwnPropertyDescriptors(one)), { ownKeys }) as Change
 }
 
 function assertAllowed({ key, collection, allowed, rule, reason, returned }: Decision, isMember = false): void {
