@@ -137,13 +137,16 @@ test('a rule may test an empty list beside a switch, and a call may store it', a
   const allow = async (who: Who, _: unknown, read: RuleState) =>
     (who.claims.roles as string[]).includes('admin') ||
     (await staffIn(read).count({ where: { desk: undefined } })) === 0
-  const calls: Rules['calls'] = { roles: tx => [tx.who.claims, structuredClone(tx.who.claims)] }
+  const calls = { roles: (tx: { who: Who }) => [tx.who.claims, structuredClone(tx.who.claims)] }
   const { db, call } = await start({ write: { all: { prefix: [], allow } }, calls }, { roles: [] })
   await db.put('a', 1)
   expect(await call('roles')).toEqual([{ roles: [] }, { roles: [] }])
 })
 
 test('a log shows the values of the claims', async () => {
-  const { call } = await start({ calls: { log: tx => inspect(tx.who.claims) } }, { mail: 'eve@example.org' })
+  const { call } = await start(
+    { calls: { log: (tx: { who: Who }) => inspect(tx.who.claims) } },
+    { mail: 'eve@example.org' },
+  )
   expect(await call('log')).toContain("mail: 'eve@example.org'")
 })
