@@ -247,21 +247,50 @@ const sidesAt = ({ before, after, result, current, probed, isNewer }: Sides, pla
   isNewer: isNewer && (inner => isNewer([...placeOf(place), ...inner])),
 })
 
-/** Changes each part, also an empty list or map. */
-function variedParts(value: unknown): unknown {
-  if (isArray(value) && value.length > 0) return value.map(variedParts)
-  if (!isRecord(value) || Object.keys(value).length === 0) return varied(value)
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, variedParts(part)]))
+/** Maps each part, also an empty list or map. The elements of a list have one place. */
+function mapParts(value: unknown, map: (part: unknown, place: string) => unknown, place = ''): unknown {
+  if (isArray(value) && value.length > 0) return value.map(one => mapParts(one, map, place))
+  if (!isRecord(value) || Object.keys(value).length === 0) return map(value, place)
+  const entries = Object.entries(value).map(([name, part]) => [name, mapParts(part, map, `${place}.${name}`)])
+  return Object.fromEntries(entries)
 }
 
-/** A list is one place of a route. These results tell which parts of its elements a field gives. */
+/** Whether the lists of objects have equal lengths. Otherwise their elements cannot be compared. */
+function hasElementsOf(steady: unknown, result: unknown): boolean {
+  if (isArray(steady) && steady.some(isRecord) && fieldOf(result, 'length') !== steady.length) return false
+  if (!isArray(steady) && !isRecord(steady)) return true
+  return Object.entries(steady).every(([step, part]) => hasElementsOf(part, fieldOf(result, step)))
+}
+
+/**
+ * A list is one place of a route. These results tell which parts of its elements a field gives.
+ * One is undefined if `migrate` takes no other value for a part.
+ */
 async function resultsFor({ probes, old, after }: Merging, name: string): Promise<unknown[]> {
   const value = after.input[name]
-  const run = (other: unknown) => probes.run({ ...after.input, [name]: other })
-  // If `migrate` fails here, all parts count as given.
-  const results = [await run(variedParts(value))]
-  const texts = probes.literals.map(text => mapLeaves(value, leaf => (typeof leaf === 'string' ? text : leaf)))
-  for (const other of [filled(value, [name], old.author), ...texts]) results.push((await run(other)) ?? after.steady)
+  const results: unknown[] = []
+  const probe = async (other: unknown): Promise<'told' | 'shifted' | 'failed'> => {
+    const result = isSame(other, value) ? undefined : await probes.run({ ...after.input, [name]: other })
+    if (result === undefined) return 'failed'
+    if (!hasElementsOf(after.steady, result)) return 'shifted'
+    results.push(result)
+    return 'told'
+  }
+  const asText = (make: (text: string) => string) => (part: unknown) => (typeof part === 'string' ? make(part) : part)
+  const literals = probes.literals.map(text => asText(() => text))
+  for (const other of [filled(value, [name], old.author), ...literals.map(map => mapLeaves(value, map))])
+    await probe(other)
+  if ((await probe(mapParts(value, varied))) === 'told') return results
+  // `migrate` parses or filters by some part, such as an address. A smaller change may pass.
+  const places = new Set<string>()
+  mapParts(value, (_, place) => places.add(place))
+  for (const place of places) {
+    const outcomes = new Set<string>()
+    for (const map of [varied, asText(text => `${text}1`), shifted, ...literals])
+      if (!outcomes.has('told'))
+        outcomes.add(await probe(mapParts(value, (part, at) => (at === place ? map(part) : part))))
+    if (outcomes.size === 1 && outcomes.has('failed')) results.push(undefined)
+  }
   return results
 }
 
@@ -284,9 +313,17 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
   const isNewer = (place: Place): boolean => declares(own, place) && !declares(old.author, place)
   for (const { name, copies, derived } of routes) {
     const putsList = old.write === 'put' && derived.some(place => isArray(valueAt(before?.steady, place)))
-    const forced = putsList ? { ...sides, probed: await resultsFor(merging, name), isNewer } : sides
+    const forced: Sides = putsList ? { ...sides, probed: await resultsFor(merging, name), isNewer } : sides
     for (const place of isGuarded(merging) ? [] : derived) {
-      document = withPlace(document, place, merged(sidesAt(forced, place), true))
+      const value = merged(sidesAt(forced, place), true)
+      // Without a probe, a part that another writer has changed may or may not follow from the put.
+      const known = forced.probed?.filter(isRecord)
+      if (
+        known?.length !== forced.probed?.length &&
+        !isSame(value, merged(sidesAt({ ...forced, probed: known }, place), true))
+      )
+        throw changedSince(probes, place)
+      document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)
       if (parent.length === 0 || !isRecord(change[name])) continue

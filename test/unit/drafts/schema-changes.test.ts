@@ -109,6 +109,29 @@ test.each([
   expect({ row, refused }).toEqual({ row: { id: 'a', items: [{ ...migrated, ...kept }] }, refused: [] })
 })
 
+const parsed = (url: string) => new URL(url).href
+const known = (url: string) => new Map([[links[0]!.url, url]]).get(url)!.trim()
+const links = [{ id: 1, url: 'https://a.example/' }]
+
+test.each([
+  ['parses its input', (urls: string[]) => urls.map(parsed), true],
+  ['leaves out elements', (urls: string[]) => urls.filter(url => url.startsWith('http')), true],
+  ['takes no other value', (urls: string[]) => urls.map(known), false],
+])('D11 a put resets no new field of an element if migrate %s', async (_, convert, isTold) => {
+  const schemaOf = (shape: z.ZodRawShape) =>
+    z.object({ id: z.string(), links: z.array(z.object({ id: z.number(), ...shape })) })
+  const migrate = (old: { id: string; links: typeof links }) => ({
+    id: old.id,
+    links: convert(old.links.map(({ url }) => url)).map((href, i) => ({ id: old.links[i]!.id, href, visited: false })),
+  })
+  const next = rowsWith(schemaOf({ href: z.string(), visited: z.boolean() }), { version: 2, migrate })
+  const { rows, upgrade } = await deviceWith([rowsWith(schemaOf({ url: z.string() })), next], { links })
+  rows.put({ id: 'a', links } as never)
+  const { row, refused } = await upgrade({ links: [{ id: 1, href: 'other', visited: true }] })
+  expect(row).toEqual({ id: 'a', links: [{ id: 1, href: isTold ? links[0]!.url : 'other', visited: true }] })
+  expect(refused).toHaveLength(isTold ? 0 : 1)
+})
+
 test.each([{ old: 'x' }, {}])('D11 an object replaces its renamed parts, on the base %j', async part => {
   const schemaOf = (shape: z.ZodRawShape) => z.object({ id: z.string(), part: z.object(shape).partial() })
   const migrate = ({ id, part: { old, ...rest } }: { id: string; part: Row }) => ({
