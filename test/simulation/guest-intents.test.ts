@@ -33,6 +33,14 @@ const schema = z.object({
 /** A commit with one addition has a sum, which is no result of an intent. */
 const totals = { likes: { sum: 'likes' } } as const
 const collections = { posts: collection({ key: 'id', schema, indexes: { byText: ['text'] }, totals }) }
+const bounded = { posts: collection({ key: 'id', schema, totals: { views: { sum: 'views', min: 0 } } }) }
+/** Its defaults depend on where it runs, as the current user and the time zone do. */
+function signedBy(name: string) {
+  const here = z.string().default(() => name)
+  const notes = z.array(z.object({ id: z.number().default(() => ++drawn), text: z.string(), by: here })).default([])
+  const place = z.object({ city: here, floor: z.number() }).optional()
+  return { posts: collection({ key: 'id', schema: schema.extend({ notes, place }) }) }
+}
 type App = Database<typeof collections>
 type Role = 'guest' | 'member'
 type Allow = (who: unknown, change: { value?: z.output<typeof schema> }) => unknown
@@ -47,7 +55,9 @@ const like = { likes: increment(1) }
 
 async function scene(role: Role, more: Partial<Rules>) {
   const cluster = simulate('intents')
-  const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
+  const [host] = (await cluster.peers(1, { collections: more.collections ?? collections })) as unknown as [
+    SimulatedPeer,
+  ]
   const world = new GuestWorld(cluster, 'intents')
   world.latencyMs = 150
   const rule = { runs: 0, allow: (() => true) as Allow }
@@ -229,10 +239,8 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       await room.putMany(upTo(40).map(id => ({ id, done: id >= 20 })))
       const { posts } = (await page()).collections
       void keepBusy(0, 100, (await page('other')).collections.posts)
-      const change = { ...like, notes: arrayUnion({ text: 'note' }) as never }
-      expect(await posts.updateMany({ where: { done: false } }, change, { atomic })).toEqual({ count: 20 })
-      const changed = await room.find({ where: { likes: 1 } })
-      expect(new Set(changed.map(({ notes }) => notes[0]!.id)).size).toBe(20)
+      expect(await posts.updateMany({ where: { done: false } }, like, { atomic })).toEqual({ count: 20 })
+      expect(await room.count({ where: { likes: 1 } })).toBe(20)
       rule.allow = () => false
       expect(await codeOf(posts.deleteMany({ where: { done: true } }, { atomic }))).toBe('FORBIDDEN')
       rule.allow = () => true
@@ -291,6 +299,35 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       await posts.deleteMany({ index: 'byText', eq: ['a'] })
       expect(await room.find()).toMatchObject([{ id: 0 }])
     }))
+
+  it('stores the defaults of its own schema', () =>
+    play(
+      role,
+      async ({ room, page }) => {
+        await room.putMany([{ id: 0 }, { id: 1 }])
+        const { posts } = (await page('page', signedBy('page'))).collections
+        await posts.updateMany({}, { notes: arrayUnion({ text: 'note' }) as never })
+        await posts.update(0, { place: patch({ floor: 1 }) })
+        await posts.updateMany({}, { place: patch({ floor: 2 }) })
+        const stored = await room.find()
+        const signed = { notes: [{ text: 'note', by: 'page' }], place: { city: 'page', floor: 2 } }
+        expect(stored).toMatchObject([signed, signed])
+        expect(stored[0]!.notes[0]!.id).not.toBe(stored[1]!.notes[0]!.id)
+      },
+      { collections: signedBy('host') },
+    ))
+
+  it('crosses no bound between queued updates', () =>
+    play(
+      role,
+      async ({ room, page }) => {
+        await room.put({ id: 0, views: 3 })
+        const { posts } = (await page('page', bounded)).collections
+        const calls = [-1, -5, 10, 1].map(by => codeOf(posts.update(0, { views: increment(by) })))
+        expect([await Promise.all(calls), (await room.get(0))!.views]).toEqual([['ok', 'BOUND', 'ok', 'ok'], 13])
+      },
+      { collections: bounded },
+    ))
 
   it('sizes its batches by the time of the rule', () =>
     play(role, async ({ room, page, rule, sleep }) => {
@@ -355,3 +392,19 @@ it.each(['update', 'put', 'increment'] as const)('a guest types faster than its 
     expect([new Set(await Promise.all(calls)), (await room.get(0))!.likes]).toEqual([new Set(['ok']), 160])
   }),
 )
+
+it('an intent without an effect counts as no write', () =>
+  play(
+    'guest',
+    async ({ room, page, world }) => {
+      await room.put({ id: 0 })
+      world.latencyMs = 1
+      const { posts } = (await page()).collections
+      for (let id = 1; id <= 18; id++) {
+        if (id % 2 === 0) expect(await codeOf(posts.update(id, like))).toBe('ABSENT')
+        else expect(await posts.deleteMany({ where: { id } })).toEqual({ count: 0 })
+        await posts.insert({ id })
+      }
+    },
+    { guests: { limits: { writesPerSecond: 0.01 } } },
+  ))

@@ -2,7 +2,6 @@
 
 import { unwrap } from '../../base/errors.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
-import { operandsOf } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
 import { isSame } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -34,8 +33,7 @@ export function queryIntentOf(definition: Definition, { kind, query, change }: Q
     const argumentOf = () => updateArgument(definition, 0, change as Fields, new RecentDocuments())
     const argument = argumentOf()
     // What the schema draws, such as the id of a new element, is drawn for each document.
-    const input = isSame(argument, argumentOf()) ? {} : { change: operandsOf(change as Fields) }
-    return { ...intent, steps: [['update', { ...argument, ...input }]] }
+    return isSame(argument, argumentOf()) ? { ...intent, steps: [['update', argument]] } : undefined
   } catch {
     return undefined
   }

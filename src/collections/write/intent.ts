@@ -19,7 +19,8 @@ export type Step = readonly [write: DraftedWrite, argument: object]
 
 /**
  * Without a query, the steps are edits of one document, and the result lists the document after
- * each, encoded. With a query, the only step applies to each match, and the result is `Matches`.
+ * each, encoded. The host may leave out the last ones. With a query, the only step applies to each
+ * match, and the result is `Matches`.
  */
 export interface Intent {
   readonly collection: string

@@ -7,6 +7,7 @@ import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
+import type { Fields } from '../../collections/format/layout.ts'
 import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
 import { fieldOf } from '../../collections/format/values.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
@@ -87,16 +88,25 @@ interface Step {
   readonly before?: CoreOp | undefined
 }
 
-/**
- * Returns the row of the document, if that changes, and its version in the transaction.
- * @throws As `writeOfDraft`.
- */
+export interface Ran {
+  /** The row of the document, if that changes. */
+  readonly op: CoreOp | undefined
+  /** Its version in the transaction. */
+  readonly check: WriteCheck
+  /** Before the step. A deletion does not read it. */
+  readonly current: Fields | undefined
+  readonly document: Fields | undefined
+  /** As `Edit.change`. */
+  readonly change: Fields | undefined
+}
+
+/** @throws As `writeOfDraft`. */
 export async function runDraft(
   tx: CoreTransaction,
   { definition, prefix }: Place,
   { write, argument, before }: Step,
   rights: ReadRights,
-): Promise<{ readonly op: CoreOp | undefined; readonly check: WriteCheck }> {
+): Promise<Ran> {
   const edit = await (async () => draftedEdit(definition, write, argument))().catch(untilUpdated)
   if (fieldOf(argument, 'base') === baseOnRequest && needsBase(definition, argument))
     throw new ForGuest(
@@ -125,7 +135,7 @@ export async function runDraft(
     document === undefined
       ? stored && { type: 'delete', key }
       : { type: 'put', key, value: encodeDocument(document, definition) }
-  return { op, check: { key, at: found?.timestamp() ?? timestamp(0) } }
+  return { op, check: { key, at: found?.timestamp() ?? timestamp(0) }, current, document, change: edit.change }
 }
 
 const wholeOf = (bytes: Uint8Array) => ({ bytes, valueFrom: 0, valueTo: bytes.length })

@@ -10,7 +10,13 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { CatalogMemory } from '../../collections/format/known-catalog.ts'
+import { valueAt } from '../../collections/format/values.ts'
+import { missingIn } from '../../collections/inference/unknown-fields.ts'
 import { KeyBudget } from '../../collections/query/key-budget.ts'
+import type { Definition } from '../../collections/schema/definitions.ts'
+import { applied } from '../../collections/schema/operators.ts'
+import { isBounded } from '../../collections/totals/declared.ts'
+import { shareOf, stepsOf } from '../../collections/totals/shares.ts'
 import { matchesIn, type QueryWrite } from '../../collections/write/by-query/query-write.ts'
 import { strictQuery } from '../../collections/write/by-query/strict-query.ts'
 import { type Intent, type Matches, noMatch, termsOf } from '../../collections/write/intent.ts'
@@ -28,7 +34,7 @@ import { decodeArgument } from '../../drafts/format/arguments.ts'
 import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { WriteRequest } from '../protocol/requests.ts'
-import { type Place, placeOf, runDraft } from './drafted-writes.ts'
+import { type Place, placeOf, type Ran, runDraft } from './drafted-writes.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { GuestLimits } from './limits.ts'
 import type { ReadRights } from './read-rights.ts'
@@ -59,7 +65,12 @@ export interface Resolved {
   result(): Uint8Array
 }
 
-const declined = (): ForGuest => new ForGuest(conflict('the host leaves this write to the page'))
+const leftToPage = 'the host leaves this write to the page'
+const declined = (): ForGuest => new ForGuest(conflict(leftToPage))
+
+/** Whether an intent has ended before any rule for writes has run. */
+export const isNoWrite = (error: unknown): boolean =>
+  error instanceof ForGuest && [leftToPage, noMatch].includes(error.error.message)
 
 /** @throws ForGuest, with ABSENT for a query without a match, and the errors of the database. */
 export async function writeOfIntent(host: IntentHost, run: Run, request: WriteRequest): Promise<Resolved> {
@@ -91,11 +102,14 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
     if (!['put', 'update', 'delete'].includes(write)) throw declined()
     await pause()
     const before = query === undefined ? ops.at(-1) : undefined
-    const { op, check } = await runDraft(tx, place, { write, argument, before }, rights)
+    const ran = await runDraft(tx, place, { write, argument, before }, rights)
+    const { op, check } = ran
     bytes += op === undefined ? 0 : bytesOf(op)
-    if (op === undefined || bytes > limits.messageBytes) throw declined()
+    if (op === undefined || bytes > limits.messageBytes || hasFilledIn(place.definition, ran)) throw declined()
     ops.push(op)
     if (before === undefined) checks.push(check)
+    // The next step could hide that this one crosses a bound. The page sends the rest again.
+    if (query === undefined && movesBounded(place.definition, ran)) break
   }
   // The schema of the host has the last word on the stored document.
   const documentsAfter = () =>
@@ -105,6 +119,19 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
     scanned: query && place.prefix,
     result: () => encodeValue(query === undefined ? documentsAfter() : ([ops.length, bytes] satisfies Matches)),
   }
+}
+
+/** A default may depend on where it runs, as the current user does. So it is left to the page. */
+function hasFilledIn(definition: Definition, { current, change, document }: Ran): boolean {
+  if (change === undefined) return false
+  return missingIn(applied(definition, current, change), document).some(path => valueAt(current, path) === undefined)
+}
+
+function movesBounded({ declaredTotals = [] }: Definition, { current, document }: Ran): boolean {
+  return declaredTotals.filter(isBounded).some(total => {
+    const placed = { ...total, number: 0 }
+    return document === undefined || stepsOf(shareOf(placed, current), [shareOf(placed, document)]).length > 0
+  })
 }
 
 /** The ids of the matches, in the order of their writes. */

@@ -362,6 +362,7 @@ export class SessionRequests {
         const refusal = isExempt ? undefined : this.overload(request, nowMs, isPaced)
         return refusal ?? (isPaced ? void writes.spend(nowMs, 1) : this.writeOverload(nowMs))
       },
+      refund: () => writes.spend(clock.now(), -1),
       answer: (number, answer) => this.answer(number, answer),
       end: () => this.end(),
     }

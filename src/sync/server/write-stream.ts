@@ -13,7 +13,8 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
 import { errorAnswer, ForGuest } from '../protocol/errors.ts'
 import { refusesDraft, type Sequence } from '../protocol/pipelining.ts'
-import { isDraft } from '../protocol/requests.ts'
+import { isDraft, isIntent } from '../protocol/requests.ts'
+import { isNoWrite } from '../rules/intents.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Backlog, GuestWrites } from './guest-writes.ts'
 import { type StoredOutcome, storedOutcome, type WriteAnswer } from './stored-outcomes.ts'
@@ -33,6 +34,8 @@ export interface StreamHost {
    * used.
    */
   overload(request: PendingWrite['request'], isPaced: boolean): ForGuest | undefined
+  /** Takes back a count of `overload`. The request still counts. */
+  refund(): void
   answer(number: number, answer: WriteAnswer): void
   report(error: unknown): void
   end(): void
@@ -147,6 +150,8 @@ export class WriteStream implements Backlog {
     try {
       return await host.writes.execute(first, this)
     } catch (error) {
+      // The page may write the rows now. The refusal of a repetition is stored, so that is a write.
+      if (isIntent(first.request) && isNoWrite(error) && !first.sequence.isRepeated) host.refund()
       const answer = errorAnswer(error, host.report)
       const isFinal = isDraft(first.request) ? refusesDraft(answer) : !answer.retryable
       return [first.sequence.isRepeated && isFinal ? await host.writes.storeRefusal(first, answer, this) : answer]

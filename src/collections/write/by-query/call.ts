@@ -184,7 +184,7 @@ export class QueryCall {
       const clock = timeoutClock(this.space.core.clock)
       const untilMs = clock.now() + this.patience.options.timeoutMs
       const leftMs = (): number => Math.max(1, Math.ceil(untilMs - clock.now()))
-      // It counts as a write even without a match.
+      // At that limit, the host does not look for matches.
       const only = { limit: 'writesPerSecond', untilMs }
       const written = await paced(this.patience, () => this.onHost(intent, leftMs), only)
       if (written !== undefined) return written
