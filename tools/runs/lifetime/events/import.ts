@@ -19,12 +19,14 @@ type Data = 'former' | 'imported'
 async function faultAfterImport({ context, devices }: Scene, due?: Data): Promise<string | undefined> {
   let fault: string | undefined
   for (const endMs = context.nowMs + 90_000; context.nowMs < endMs; await context.sleep(1000)) {
-    const db = devices.find(one => !one.isApart && one.db !== undefined)?.db
-    if (db === undefined) continue
+    const device = devices.find(one => !one.isApart && one.db !== undefined)
+    if (device === undefined) continue
     const keys = ['before the import', ['~', 0], ['~', paddingKeys - 1]]
     // Without a quorum, a plain read of this app answers from its device, which may be behind.
     const options = due === undefined ? {} : ({ consistency: 'linearizable' } as const)
-    const found = await context.within(15_000, db.getMany(keys, options)).catch(context.failure('call', 'a read'))
+    const found = await context.within(15_000, device.db!.getMany(keys, options)).catch(error => {
+      if (!device.isEndedByLeave(error)) context.failure('call', 'a read')(error)
+    })
     if (found === undefined) continue
     const [former, first, last] = found.map(value => value !== undefined)
     const data: Data = former ? 'former' : 'imported'
