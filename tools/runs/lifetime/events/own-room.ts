@@ -49,7 +49,9 @@ async function merge(scene: Scene): Promise<void> {
 async function leave(scene: Scene): Promise<boolean> {
   const { context, device, devices } = scene
   const isInOrder = ({ db, hasConflict, line }: Device): boolean => {
-    const { health, merge, witness = 'ok' } = db?.cluster.status() ?? {}
+    const { health, merge, witness = 'ok', clusterId } = db?.cluster.status() ?? {}
+    // After a recovery, both sides look healthy until they meet.
+    if (clusterId !== device.db?.cluster.status().clusterId) return false
     return health === 'ok' && merge === undefined && witness === 'ok' && !hasConflict && line.state === 'up'
   }
   const isIdle = () =>
