@@ -54,7 +54,9 @@ export class LostConflicts {
   add(nowMs: number): number {
     this.attemptMs = Math.min(this.attemptMs, nowMs - this.lastMs)
     this.lastMs = nowMs
-    return ++this.count > 1 ? nowMs + 1.5 * this.attemptMs : nowMs
+    if (++this.count === 1) return nowMs
+    // After few losses the next attempt may well win, so it gets any chance that it has.
+    return nowMs + (this.count < 5 ? 1 : 1.5) * this.attemptMs
   }
 
   /** After several conflicts, they are why the time or a rate limit has run out. */

@@ -32,6 +32,16 @@ onDevice('an update that loses every conflict gives up when its time is too shor
   expect(await notes.get(1)).toEqual({ id: 1, text: 'rr' })
 })
 
+onDevice('an update that has lost twice makes a third attempt that just fits', async device => {
+  const rival = device.open(plain).collections.notes
+  let losses = 2
+  const notes = await delayed(device, () =>
+    Promise.all([losses-- > 0 && rival.update(1, append('r')), device.pause(300)]),
+  )
+  await notes.update(1, append('a'), { timeoutMs: 1000 })
+  expect(await notes.get(1)).toEqual({ id: 1, text: 'rra' })
+})
+
 onDevice('a call that times out within a shared write is told that it may be committed', async device => {
   const notes = await delayed(device, () => device.pause(1000))
   await notes.get(1)
