@@ -8,9 +8,9 @@
  * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
  * `isBlind` says that the page had not seen the document, `variants` is from `names.ts`,
- * `previewed` from `previewedIn`, and `left` from `leftBy`. An update has `input` with the fields
- * that `change` has as output. `drafts/record/creators.ts` may add `creators`. A delete has `names`
- * only to say `isBlind`. For operators, see D28.
+ * `previewed` from `previewedIn`, `left` from `leftBy`, and `defaulted` from `defaultedIn`. An
+ * update has `input` with the fields that `change` has as output. `drafts/record/creators.ts` may
+ * add `creators`. A delete has `names` only to say `isBlind`. For operators, see D28.
  */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
@@ -32,7 +32,7 @@ import { mapChange, merged, takenChange, ValueSet, withoutOperators } from '../s
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
-import { leftBy, namesOfDraft, type Variant } from './names.ts'
+import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
 import { outputOf } from './output.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
@@ -72,9 +72,11 @@ export function draftedArgument(
   const previewed = previewedIn(change, source => seen(first, source)).filter(() =>
     isDrafted(documentName(name, first)),
   )
+  const defaulted = defaultedIn(definition, change)
   const names: DeclaredNames = {
     ...namesOf(definition, write, first, change, recent),
     ...(previewed.length > 0 && { previewed }),
+    ...(defaulted.length > 0 && { defaulted }),
   }
   assertChange(definition, first, given, names['variants'] as Variant[] | undefined)
   warnOfStripped(definition, withoutOperators(given))

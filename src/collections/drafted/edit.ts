@@ -60,8 +60,12 @@ export function draftedEdit(
     return over(edit, current => carriedOut(withNames(definition, { write, fields, names, editOf }, current)))
   }
   // `undefined` leaves a field with a default alone, so the base's value must not be written back.
+  // A base that newer code has read comes without `made`, so the author names those fields.
+  const defaulted: unknown[] = [names?.['defaulted']].flat()
   const isWritten = ([field, value]: [string, unknown]): boolean =>
-    write === 'put' || fields[field] !== undefined || value === undefined || !isSame(value, fieldOf(base, field))
+    write === 'put' ||
+    fields[field] !== undefined ||
+    (value === undefined ? !defaulted.includes(field) : !isSame(value, fieldOf(base, field)))
   const old: Omit<OldWrite, 'author'> = {
     write,
     from,
@@ -97,7 +101,7 @@ interface NamedDraft {
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
 function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
   const { write, fields, names, editOf } = draft
-  const { isBlind, previewed, left, ...recorded } = names ?? {}
+  const { isBlind, previewed, left, defaulted: _, ...recorded } = names ?? {}
   const digests = isArray(previewed) ? new Set(previewed) : undefined
   const doubtOf = (operand: unknown) => (digests?.has(digestOf(operand)) ? 'came from a pending draft' : undefined)
   /** The names follow from the draft alone, and not from a document that may have changed. */

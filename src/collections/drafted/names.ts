@@ -3,6 +3,7 @@
  * its page may have an outdated document. So it records the names of each variant that it may meet,
  * and the run chooses among them.
  */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import { operandsOf } from '../../database/drafted-operators.ts'
@@ -13,6 +14,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
 import type { Shape } from '../schema/field-types.ts'
 import { isPatch } from '../schema/operators.ts'
+import { resultAtOnce } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
 /** A value may contain itself. */
@@ -68,9 +70,11 @@ export function leftBy(
   const [tag] = (shapes.length > 1 && tree.tagsOf(shapes).get(fitting[0]!)?.[0]) || []
   const namesOf = (some: readonly Shape[]) => [...new Set(some.flatMap(({ fields }) => Object.keys(fields ?? {})))]
   const names = tag === undefined ? [] : namesOf(shapes).filter(name => !namesOf(fitting).includes(name))
-  const inner = Object.entries(change as Fields).flatMap(([name, value]) =>
-    isPatch(value) ? leftBy(definition, value.operand, tree.inside(fitting, name), [...place, name]) : [],
-  )
+  const inner = Object.entries(change as Fields).flatMap(([name, passed]) => {
+    const value = isOperator(passed) ? passed.operand : passed
+    const within = isRecord(value) && place.length < depthMax ? tree.inside(fitting, name) : []
+    return within.length === 0 ? [] : leftBy(definition, value, within, [...place, name])
+  })
   return names.length === 0 ? inner : [[place, tag!, names], ...inner]
 }
 
@@ -88,6 +92,19 @@ export function withoutLeft(definition: Definition, left: unknown, stored: Field
   } catch {
     return document
   }
+}
+
+/** The fields that this change sets to `undefined`, and that have a default in each variant. */
+export function defaultedIn(definition: Definition, change: Fields): string[] {
+  const tree = fieldsOf(definition)
+  const fills = ({ fields, defaulted }: Shape, name: string): boolean =>
+    defaulted?.includes(name) ??
+    (resultAtOnce(fields![name] as StandardSchemaV1, undefined) as Fields | undefined)?.['value'] !== undefined
+  return Object.keys(change).filter(name => {
+    if (change[name] !== undefined) return false
+    const variants = tree.fitting(tree.root, change).filter(({ fields = {} }) => Object.hasOwn(fields, name))
+    return variants.length > 0 && variants.every(one => fills(one, name))
+  })
 }
 
 function joined(variants: readonly Variant[]): DeclaredNames {

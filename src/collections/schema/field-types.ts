@@ -26,6 +26,8 @@ export interface Shape {
   readonly fields?: Fields
   /** ArkType marks these fields in the object, and not in their own schemas. */
   readonly optional?: readonly unknown[] | undefined
+  /** Those of them that have a default. */
+  readonly defaulted?: readonly unknown[]
   /** The schema of a list's elements, or of a map's values. */
   readonly rest?: unknown
   /** What an object does with other names. Undefined if it refuses or merely passes them. */
@@ -48,8 +50,8 @@ const named = new Map<string, Shape[]>([
 const byName = (name: unknown): Shape[] => named.get(`${name}`.toLowerCase()) ?? [anything]
 const byValues = (values: unknown): Shape[] =>
   Object.values(values as Fields).flatMap(literal => (typeOf(literal) ? { type: typeOf(literal)!, literal } : []))
-const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown, optional?: Shape['optional']): Shape[] => [
-  { type: 'object', fields: fields as Fields, others, rest, optional },
+const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown): Shape[] => [
+  { type: 'object', fields: fields as Fields, others, rest },
 ]
 
 /** The input of a pipe has the fields of its first step that declares any. */
@@ -135,7 +137,9 @@ const ofArkType: Reader = (schema, isInput, inner) => {
   const fields = Object.fromEntries(props.map(({ key, value }) => [key, value]))
   const rest = index?.length === 1 ? index[0]!['value'] : undefined
   const optional = props.filter(({ kind }) => kind === 'optional').map(({ key }) => key)
-  return objectOf(fields, index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined, rest, optional)
+  const defaulted = props.filter(prop => 'default' in (prop['inner'] as Fields)).map(({ key }) => key)
+  const others = index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined
+  return [{ type: 'object', fields, others, rest, optional, defaulted }]
 }
 
 const readers: Readonly<Record<string, Reader>> = { zod: ofZod, valibot: ofValibot, arktype: ofArkType }

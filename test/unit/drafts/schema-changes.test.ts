@@ -82,6 +82,31 @@ test('D11 `undefined` leaves a field with a default alone after a refused `null`
   expect([row, refused.length]).toEqual([{ id: 'a', kind: 'box', size: 5 }, 1])
 })
 
+test.each([
+  ['zod', z.object({ id: z.string(), size: z.number().default(1), note: z.string().optional() })],
+  ['valibot', v.object({ id: v.string(), size: v.optional(v.number(), 1), note: v.optional(v.string()) })],
+  ['ArkType', type({ id: 'string', size: 'number = 1', 'note?': 'string' })],
+])('D11 `undefined` leaves a default of %s alone if only the next release finds a base', async (_, schema) => {
+  const releases = [rowsWith(schema), rowsWith(schema, { version: 2, migrate: (old: Old) => old })] as const
+  const { db, rows, upgrade } = await deviceWith(releases)
+  await rows.update('a', { size: undefined, note: undefined } as Row).kept
+  await db.collections.rows.put({ id: 'a', size: 5, note: 'x' } as never)
+  const { row, refused } = await upgrade()
+  expect({ row, refused }).toEqual({ row: { id: 'a', size: 5 }, refused: [] })
+})
+
+test.each(['update', 'put'])('D17 an older tab keeps no field of a variant that `%s` replaces', async write => {
+  const schemaOf = (more: z.ZodRawShape) => {
+    const variants = [z.object({ kind: z.literal('box'), ...more }), z.object({ kind: z.literal('dot') })] as const
+    return rowsWith(z.object({ id: z.string(), shape: z.discriminatedUnion('kind', variants) }))
+  }
+  const releases = [schemaOf({ side: z.number().optional() }), schemaOf({})] as const
+  const { rows, upgrade } = await deviceWith(releases, { shape: { kind: 'box', side: 1 } })
+  const change = { shape: { kind: 'dot' } } as Row
+  await (write === 'put' ? rows.put({ ...change, id: 'a' }) : rows.update('a', change)).kept
+  expect((await upgrade(null)).row).toEqual({ id: 'a', shape: { kind: 'dot' } })
+})
+
 const item = { text: 'a', sizes: [], map: {} }
 
 test.each([
