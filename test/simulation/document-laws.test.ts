@@ -57,6 +57,10 @@ const kept = [
   [71930142, 13],
   [71930143, 21],
   [71930179, 44],
+  [71940055, 62],
+  [71940062, 12],
+  [71940098, 75],
+  [71940108, 28],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

@@ -3,7 +3,7 @@ import type { Release } from './app.ts'
 import { isOperator } from './change.ts'
 import { type Call, Defaults, nextId, type State, type Verdict, verdictOn } from './collection.ts'
 import { namesOf } from './query.ts'
-import { contains, isFields, isGenerated, Unknown } from './values.ts'
+import { contains, isFields, isGenerated, known, Unknown } from './values.ts'
 import { codesOf, type Doubt, Refusal } from './verdict.ts'
 
 export interface Pending {
@@ -79,7 +79,17 @@ export class Queue {
     if (wasRefused && 'document' in call) this.lost.set(shownId, 'refused')
     else if (shownId !== idOf(call, state)) this.lost.set(shownId, 'moved')
     else if ('document' in call && this.lost.has(shownId)) this.lost.set(shownId, 'refused')
+    // Without a screen, the first preview may come after the other user's write.
+    if (wasRefused && call.method === 'insertNext' && this.journey.hasRival && !this.journey.isWatched)
+      this.lost.set(nextId(state), 'refused')
     return verdict
+  }
+
+  /** Under another id it is another document, which gets its own generated ids (D22, D23). */
+  private namesIdOfMoved({ call, screen }: Pending): boolean {
+    const moved = [...screen.documents].flatMap(([id, one]) => (this.lost.get(id) === 'moved' ? [one] : []))
+    const wasShown = (text: string) => contains(moved, part => part instanceof Unknown && known(part) === text)
+    return contains(call, part => typeof part === 'string' && wasShown(part))
   }
 
   private verdictOn(state: State, draft: Pending): Verdict {
@@ -91,6 +101,7 @@ export class Queue {
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
     if (
       loss !== undefined ||
+      this.namesIdOfMoved(draft) ||
       (!isMutator && mayCreate(this.refused, call, screen)) ||
       (this.hasGenerated && regenerates && contains(call, isGenerated))
     )
