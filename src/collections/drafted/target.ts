@@ -72,10 +72,15 @@ export function targetOf(
         return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
       }
       const made = (await differing(base)) && (await differing(await asStored(definition, base, committed)))
-      if (made === undefined || write === 'put' || (await carriedOut(probed(definition, base))).made) return made
-      // An earlier draft will be refused. What it has made invalid is not reset to a default.
-      const isLeft = (one: string): boolean => fields[one] === undefined && base[one] !== undefined
-      return Object.fromEntries(Object.keys(made).map(one => [one, isLeft(one) ? base[one] : made[one]]))
+      if (made === undefined || write === 'put') return made
+      // A field that `undefined` leaves alone has to equal the base, which may not be parsed yet.
+      // An invalid base is of a draft that will be refused, so that resets no field to its default.
+      const fits = async (one: Fields) => (await carriedOut(probed(definition, one))).made !== undefined
+      const kept = { ...made }
+      for (const one of Object.keys(made).filter(one => fields[one] === undefined && base[one] !== undefined))
+        if (!(await fits(base)) || (await fits({ ...(await edit.decide(base)), [one]: base[one] })))
+          kept[one] = base[one]
+      return kept
     },
     after(base, made) {
       if (write === 'insert') return base ?? fields

@@ -7,7 +7,7 @@ import { z as z3 } from 'zod/v3'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { patch } from '../../../src/collections/operators.ts'
+import { arrayUnion, patch } from '../../../src/collections/operators.ts'
 import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { Draft } from '../../../src/index.ts'
 import { offlineDevice } from './device.ts'
@@ -93,6 +93,19 @@ test.each([
   await db.collections.rows.put({ id: 'a', size: 5, note: 'x' } as never)
   const { row, refused } = await upgrade()
   expect({ row, refused }).toEqual({ row: { id: 'a', size: 5 }, refused: [] })
+})
+
+test('D11 `undefined` does not write the element of a refused `arrayUnion`', async () => {
+  const list = type({ '+': 'delete', text: 'string.trim' })
+    .array()
+    .default(() => [])
+  const migrate = ({ id, tags }: Row) => ({ id, labels: tags })
+  const next = rowsWith(type({ id: 'string', labels: list }), { version: 2, migrate })
+  const { rows, upgrade } = await deviceWith([rowsWith(type({ id: 'string', tags: list })), next], { tags: [] })
+  rows.update('a', { tags: arrayUnion({ text: 'b ', typo: 1 }) } as Row)
+  await rows.update('a', { tags: undefined } as Row).kept
+  const { row, refused } = await upgrade()
+  expect([row, refused.length]).toEqual([{ id: 'a', labels: [] }, 1])
 })
 
 test.each(['update', 'put'])('D17 an older tab keeps no field of a variant that `%s` replaces', async write => {
