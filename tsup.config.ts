@@ -27,6 +27,7 @@ import { defineConfig, type Options } from 'tsup'
 import { fewFiles } from './scripts/few-files.ts'
 import { importComments } from './scripts/import-comments.ts'
 import { type BuiltWorker, browserTarget, inlinedWorker } from './scripts/inline-worker.ts'
+import { withoutMemberComments } from './scripts/member-comments.ts'
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
 const nodeTarget = 'node20.19'
@@ -163,6 +164,7 @@ export default defineConfig([
     // Names and lines stay, for stack traces.
     minifySyntax: true,
     esbuildPlugins: [poolThreadSource],
+    plugins: [withoutMemberComments],
     skipNodeModulesBundle: true,
     define: { 'process.env.HARMONYDB_VERSION': JSON.stringify(manifest.version) },
     dts: { ...declarations, entry: { 'node/index': '.tsbuild/platform/node/entry.d.ts' } },
