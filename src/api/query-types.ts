@@ -165,6 +165,11 @@ interface Selecting<T> {
    * ```
    */
   orderBy?: SortField<T> | readonly SortField<T>[] | undefined
+  /**
+   * Sorts the texts in `orderBy` without case and accents, so "apples" comes before "Tea". It knows
+   * no language, and reads every match.
+   */
+  alphabetical?: boolean | undefined
 }
 
 /** The options of a query that choose a part of its result. */

@@ -115,6 +115,10 @@ test('the first app syncs a list, and works offline @once', async ({ tutorial, n
       for (const page of [first, tab]) await says(page, '1 left to buy')
     })
     await screenshot(first, 'ticked')
+    await add(first, 'leeks')
+    await lists(first, 'Bread', 'leeks', 'Milk')
+    await remove(first, 'leeks')
+    await says(first, '1 left to buy')
   })
 
   await test.step('sync with a second device', async () => {

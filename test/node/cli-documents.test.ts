@@ -68,6 +68,7 @@ describe('--collection', () => {
     const first = await scan('--order-by', '{"slug":"desc"}', '--limit', '1')
     const rest = await scan('--query', '{"orderBy":{"slug":"desc"}}', '--after', /--after (\S+)/.exec(first.err)![1]!)
     expect([first.out, rest.out, rest.err]).toEqual(['7\n', '"a"\n"8"\n', ''])
+    expect((await scan('--query', '{"orderBy":{"slug":"desc"},"alphabetical":true}')).out).toBe('7\n"a"\n"8"\n')
     const either = await scan('--where', '{"or":[{"slug":"first"},{"id":7}]}', '--order-by', 'at', '--offset', '1')
     expect(either).toMatchObject({ out: '"a"\n', err: '' })
     expect((await scan('--where', '{"or":[{"at":"1970-01-01"}]}')).err).toContain('at has dates')

@@ -12,7 +12,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 95, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 350, part: workerPart() },
-  collections: { budgetKiB: 111, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  collections: { budgetKiB: 112, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   'live queries': { budgetKiB: 10, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
   drafts: { budgetKiB: 68, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },

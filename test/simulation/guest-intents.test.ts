@@ -252,6 +252,15 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
     }),
   )
 
+  it('writes to the first matches in alphabetical order, beside a busy post', () =>
+    play(role, async ({ room, page, keepBusy }) => {
+      await room.putMany(['Tea', 'Émile', 'Zoe', 'apples'].map((text, id) => ({ id, text })))
+      const { posts } = (await page()).collections
+      void keepBusy(0, 100, (await page('other')).collections.posts)
+      expect(await posts.deleteMany({ orderBy: 'text', alphabetical: true, limit: 2 })).toEqual({ count: 2 })
+      expect((await room.find()).map(({ id }) => id)).toEqual([0, 2])
+    }))
+
   it('deletes by query under a slow rule, while other users type', () =>
     play(role, async ({ room, page, rule, sleep }) => {
       await room.putMany(upTo(5).map(id => ({ id, done: id >= 2 })))

@@ -14,6 +14,7 @@ export interface GivenQuery extends GivenRanges {
   readonly index?: unknown
   readonly where?: unknown
   readonly orderBy?: unknown
+  readonly alphabetical?: boolean | undefined
   readonly reverse?: boolean
   readonly offset?: number | undefined
   readonly limit?: number
@@ -38,6 +39,7 @@ const queryNames: { readonly [N in keyof GivenQuery]-?: 1 } = {
   include: 1,
   filter: 1,
   orderBy: 1,
+  alphabetical: 1,
   offset: 1,
 }
 
@@ -65,8 +67,9 @@ export function copyOfQuery(given: GivenQuery | undefined): GivenQuery | undefin
 /** As `copyOfQuery`. The order matters to a count only with `after`, or to a function. */
 export function copyOfCounted(definition: Definition, given: GivenQuery | undefined): GivenQuery | undefined {
   const query = copyOfQuery(given)
-  const isOrdered = columnsOf(definition, query?.orderBy).length > 0
-  return isOrdered && (query?.after ?? query?.filter) === undefined ? { ...query, orderBy: undefined } : query
+  const isOrdered = columnsOf(definition, query ?? {}).length > 0
+  const isNeedless = isOrdered && (query?.after ?? query?.filter) === undefined
+  return isNeedless ? { ...query, orderBy: undefined, alphabetical: undefined } : query
 }
 
 /** The result has the matches from `offset` up to `end`. @throws VALIDATION */

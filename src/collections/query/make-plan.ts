@@ -8,13 +8,16 @@ import type { CatalogMemory } from '../format/known-catalog.ts'
 import { catalogKey } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
-import { loadTextRules, needsLoading } from '../words/loaded.ts'
+import { anyText, loadTextRules, needsLoading } from '../words/loaded.ts'
 import { hasNoBlanks, hidesDocuments, needsCheck, peekNoBlanks } from './blanks.ts'
 import type { GivenQuery } from './given.ts'
 import { planWithoutCatalog, QueryPlan } from './plan.ts'
 import { selectionOf } from './ranges.ts'
 import { firstRequest } from './source.ts'
 import type { Newest, State } from './state.ts'
+
+const textUseOf = (definition: Definition, query: GivenQuery | undefined) =>
+  query?.alphabetical === true ? anyText : definition
 
 /** There is no plan if there is no such collection in this state, and therefore no document. */
 export async function planIn(
@@ -26,7 +29,7 @@ export async function planIn(
   const entry = new EntryReader(await source.entriesOf([catalogKey], options, lock))
   entry.next()
   const { catalog } = catalogs.take(entry)
-  const loading = loadTextRules(definition)
+  const loading = loadTextRules(textUseOf(definition, query))
   if (loading !== undefined) await loading
   const collection = catalogs.collectionFor(catalog, definition)
   if (collection === undefined) {
@@ -66,7 +69,7 @@ export function knownPlan(
 ): QueryPlan | undefined {
   const collection = newest && collectionIn(newest.catalog, definition.name)
   const isKnown = collection?.version === definition.version && collection.key === definition.key
-  if (!isKnown || collection.isMigrating || needsLoading(definition)) return undefined
+  if (!isKnown || collection.isMigrating || needsLoading(textUseOf(definition, query))) return undefined
   const plan = new QueryPlan(definition, collection, query)
   // Only a host tells whether the answers for several parts are of one state.
   const parts = (isFiltered?.() && plan.parts) || [plan]

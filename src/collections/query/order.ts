@@ -1,17 +1,21 @@
 /**
  * `orderBy`: columns with directions, which end with the id. Values sort as in an index. A list
  * counts as the element that comes first, and a value without an order counts as missing.
+ *
+ * With `alphabetical`, a text counts as its form without case and accents, which no index has. The
+ * last column is still the id as it is stored, so no two documents have the same place.
  */
 
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { encodeLongPart } from '../../core-ports/encoding/key.ts'
-import { invalid, isArray, shown } from '../../core-ports/options.ts'
+import { flag, invalid, isArray, shown } from '../../core-ports/options.ts'
 import { type Fields, missing } from '../format/layout.ts'
 import { isRecord } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
+import { loadedTextRules } from '../words/loaded.ts'
 import { hasDirection } from './hints.ts'
 import { type Condition, stepsOf, valuesOf } from './where.ts'
 
@@ -22,10 +26,14 @@ export const hasSurrogates = (value: unknown): boolean => typeof value === 'stri
 interface Column {
   readonly field: string
   readonly isDescending: boolean
+  /** Never false: the columns are in the checksum of a cursor, and released ones stay valid. */
+  readonly isAlphabetical?: true | undefined
 }
 
 /** The encoded values of a document, one for each column of an order. */
 export type Position = readonly Uint8Array[]
+
+type Values = ReturnType<ReturnType<typeof valuesOf>>
 
 export class Order {
   readonly columns: readonly Column[]
@@ -35,9 +43,10 @@ export class Order {
 
   constructor(given: readonly Column[], key: string, reverse: boolean) {
     const columns: Column[] = []
-    for (const { field, isDescending } of [...given, { field: key, isDescending: given.at(-1)?.isDescending }]) {
-      columns.push({ field, isDescending: (isDescending === true) !== reverse })
-      if (field === key) break
+    const byId: Column = { field: key, isDescending: given.at(-1)?.isDescending === true }
+    for (const { field, isDescending, isAlphabetical } of [...given, byId]) {
+      columns.push({ field, isDescending: isDescending !== reverse, isAlphabetical })
+      if (field === key && !isAlphabetical) break
     }
     this.columns = columns
     this.isDescending = columns.at(-1)!.isDescending
@@ -48,9 +57,19 @@ export class Order {
     return this.columns.length === 1
   }
 
+  get isAlphabetical(): boolean {
+    return this.columns[0]!.isAlphabetical === true
+  }
+
+  private valuesIn(document: Fields, column: number): Values {
+    const values = this.readers[column]!(document)
+    if (!this.columns[column]!.isAlphabetical) return values
+    return values.map(value => (typeof value === 'string' ? loadedTextRules().plainText(value) : value))
+  }
+
   /** The value in the first column, if `<` orders it among those of its type as an index does. */
   plainFirstOf(document: Fields): number | string | undefined {
-    const values = this.readers[0]!(document)
+    const values = this.valuesIn(document, 0)
     const value = values.length === 1 ? values[0] : undefined
     return typeof value === 'number' || (typeof value === 'string' && !hasSurrogates(value)) ? value : undefined
   }
@@ -58,8 +77,8 @@ export class Order {
   positionOf(document: Fields): Position {
     return this.columns.map(({ isDescending }, i) => {
       let first: Uint8Array | undefined
-      for (const value of this.readers[i]!(document)) {
-        const part = value === null || value === undefined ? missing : encodeLongPart(value)
+      for (const value of this.valuesIn(document, i)) {
+        const part = encoded(value)
         if (first === undefined || compareBytes(part, first) < 0 !== isDescending) first = part
       }
       return first!
@@ -84,12 +103,32 @@ export class Order {
       text: `after ${JSON.stringify(keyText(last))}`,
     }
   }
+
+  /** As `behind`, but only the test needs the Unicode tables: `live` cannot wait for them. */
+  behindDocument(last: Fields): Condition {
+    let behind: Condition | undefined
+    const values = this.readers.map(read => read(last).map(value => keyText(encoded(value))))
+    return {
+      test: document => {
+        behind ??= this.behind(this.positionOf(last))
+        return behind.test(document)
+      },
+      text: `after ${JSON.stringify(values)}`,
+    }
+  }
 }
+
+const encoded = (value: Values[number]): Uint8Array =>
+  value === null || value === undefined ? missing : encodeLongPart(value)
 
 const not = (byte: number): number => ~byte
 
 /** What is `undefined` is left out, as in `where`. @throws VALIDATION, TOO_LARGE */
-export function columnsOf(definition: Definition, orderBy: unknown): readonly Column[] {
+export function columnsOf(
+  definition: Definition,
+  { orderBy, alphabetical }: { readonly orderBy?: unknown; readonly alphabetical?: boolean | undefined },
+): readonly Column[] {
+  const isAlphabetical = flag(alphabetical, 'alphabetical') || undefined
   const columns: Column[] = []
   for (const one of isArray(orderBy) ? orderBy : [orderBy]) {
     if (one === undefined) continue
@@ -102,10 +141,12 @@ export function columnsOf(definition: Definition, orderBy: unknown): readonly Co
         throw invalid(`orderBy.${field} must be 'asc' or 'desc', not ${shown(direction)}${advice}`)
       }
       checkSorted(definition, field)
-      if (columns.push({ field, isDescending: direction === 'desc' }) > columnsMax)
+      if (columns.push({ field, isDescending: direction === 'desc', isAlphabetical }) > columnsMax)
         throw new HarmonyError('TOO_LARGE', `orderBy has more than ${columnsMax} fields, which is the limit`)
     }
   }
+  if (isAlphabetical && columns.length === 0)
+    throw invalid("alphabetical needs a field to sort by; add one, as in orderBy: 'name'")
   return columns
 }
 

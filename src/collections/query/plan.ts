@@ -56,6 +56,8 @@ interface PlanOptions {
   readonly hasLoaded?: Data['hasLoaded']
   /** Plans a part of a union with this condition. */
   readonly within?: Condition | undefined
+  /** The `after` of that union. */
+  readonly behind?: Condition | undefined
   /** Plans only this part of a search, from this cursor. */
   readonly branch?: Selection
   readonly cursor?: Cursor | undefined
@@ -112,14 +114,14 @@ export class QueryPlan {
     options: PlanOptions = {},
   ) {
     const query = checkedQuery(given)
-    const { filter, orderBy } = query
+    const { filter } = query
     const after = query.after ?? undefined
     if (filter !== undefined && typeof filter !== 'function')
       throw invalid(`filter must be a function, not ${shown(filter)}`)
     const { offset, end } = windowOf(query)
     const reverse = flag(query.reverse, 'reverse')
     const conditions = conditionsOf(query.where)
-    const columns = columnsOf(definition, orderBy)
+    const columns = columnsOf(definition, query)
     this.isPlanned = !namesRanges(query)
     const order = this.isPlanned || columns.length > 0 ? new Order(columns, definition.key, reverse) : undefined
     const planning = { definition, collection, query, order, avoids: options.avoids, hasLoaded: options.hasLoaded }
@@ -139,8 +141,12 @@ export class QueryPlan {
     const cursor = options.cursor ?? this.cursorIn(after)
     const lastDocument = typeof after === 'object' ? documentOfLast(definition, after) : undefined
     assertQueryFits(definition, query, this.named?.declared?.on, order, lastDocument)
+    this.behind =
+      options.behind ?? (cursor ? order?.behind(cursor.position) : lastDocument && order?.behindDocument(lastDocument))
     const single = this.named ?? plannedChoice(planning)
-    const parts = this.isPlanned ? this.partsBeyond(single.grade!, { ...options, cursor }) : undefined
+    const parts = this.isPlanned
+      ? this.partsBeyond(single.grade!, { ...options, cursor, behind: this.behind })
+      : undefined
     const choice = parts === undefined ? single : unionOf(collection, parts)
     this.parts = parts
     this.grade = single.grade ?? 0
@@ -156,7 +162,6 @@ export class QueryPlan {
     const seeks = cursor !== undefined && (order === undefined || ordered !== undefined)
     // Another document may have taken the unique values of a cursor, so its id has to decide.
     this.isMerged = ranges.length > 1 || branches !== undefined || (seeks && choice.index?.unique === true)
-    this.behind = order && cursor && order.behind(cursor.position)
     const undecided = conditions.filter(({ name }) => !choice.decided.includes(name))
     this.condition = allOf([
       condition,
@@ -315,7 +320,10 @@ export class QueryPlan {
     return JSON.stringify([this.definition.name, selected, this.order?.columns ?? this.reverse])
   }
 
-  /** Undefined also for a document in the order of a named index, which its entries place. */
+  /**
+   * Undefined also for a document in the order of a named index, which its entries place, and in an
+   * alphabetical order, where there is nothing to seek.
+   */
   private cursorIn(after: unknown): Cursor | undefined {
     const { definition, order, named, query } = this
     if (typeof after === 'string') {
@@ -326,7 +334,7 @@ export class QueryPlan {
     if (after === undefined || order === undefined) return undefined
     const document = documentOfLast(definition, after)
     encodeId(document[definition.key], `after.${definition.key}`)
-    return { branch: 0, position: order.positionOf(document) }
+    return order.isAlphabetical ? undefined : { branch: 0, position: order.positionOf(document) }
   }
 
   /** As in other queries, `after` need not meet `where`. */

@@ -259,7 +259,8 @@ function opennessOf(open: StoredCollection['open'], { number }: StoredIndex, { r
 }
 
 function orderedIn(planning: Planning, index: StoredIndex | undefined, ranges: GivenRanges): Ordered | undefined {
-  const { columns, isDescending } = planning.order!
+  const { columns, isDescending, isAlphabetical } = planning.order!
+  if (isAlphabetical) return undefined
   const eq = (ranges.eq ?? []) as readonly unknown[]
   const on = index?.on ?? []
   const rest = on.slice(eq.length)

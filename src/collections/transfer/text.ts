@@ -22,7 +22,7 @@ import {
 import { catalogKey, encodeId, entryKeys, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import type { DeclaredTotal } from '../totals/declared.ts'
-import { loadTextRules } from '../words/loaded.ts'
+import { anyText, loadTextRules } from '../words/loaded.ts'
 
 type StoredDefinition = Pick<StoredCollection, 'key' | 'version' | 'isMigrating'> & {
   readonly indexes: readonly IndexKey[]
@@ -97,7 +97,7 @@ export class DocumentReader {
   /** Loads the Unicode tables if this line may define an index that needs them. */
   static prepare(line: string): Promise<void> | undefined {
     const mayNeed = line.includes('"definition"') && /"(words|fold)"/.test(line)
-    return mayNeed ? loadTextRules({ indexes: [{ fold: true }] }) : undefined
+    return mayNeed ? loadTextRules(anyText) : undefined
   }
 
   /** @throws CORRUPT, INVALID_KEY, INVALID_VALUE, TOO_LARGE */

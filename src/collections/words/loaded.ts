@@ -1,6 +1,7 @@
 /**
- * The Unicode tables are loaded only where an index needs them: at `open` if the app declares one,
- * and otherwise before the first write to a collection that has one in the catalog.
+ * The Unicode tables are loaded only where they are needed: at `open` if the app declares an index
+ * with `words` or `fold`, and otherwise before the first write to a collection that has one in the
+ * catalog, or the first query with `alphabetical`.
  */
 import { assert } from '../../base/assert.ts'
 import { partOf } from '../../database/load-part.ts'
@@ -20,6 +21,9 @@ interface Indexed {
 }
 
 export const isTextual = ({ words, fold }: TextOptions): boolean => words !== undefined || fold === true
+
+/** Stands for a use of the tables that no collection declares. */
+export const anyText: Indexed = { indexes: [{ fold: true }] }
 
 const load = partOf(() => import('./text-rules.ts'), 'textRules')
 let loaded: TextRules | undefined
@@ -42,6 +46,6 @@ export function loadTextRules(...collections: readonly (Indexed | undefined)[]):
 }
 
 export function loadedTextRules(): TextRules {
-  assert(loaded !== undefined, 'the Unicode tables are loaded before an index with words or fold is used')
+  assert(loaded !== undefined, 'the Unicode tables are loaded before words, fold or alphabetical is used')
   return loaded
 }

@@ -42,6 +42,14 @@ function plainPoints(text: string, { kindOf, plainOf }: Tables): number[] {
   return points
 }
 
+/** The whole text, spelled as its words are. `alphabetical` sorts by it. */
+export function plainText(text: string): string {
+  tables ??= unpack()
+  let plain = ''
+  for (const point of plainPoints(text, tables)) plain += String.fromCodePoint(point)
+  return plain
+}
+
 /** As much of a word as an entry has. */
 export const cutWord = (word: string): string =>
   word.length <= wordLengthMax ? word : [...word].slice(0, wordLengthMax).join('')

@@ -2,7 +2,7 @@
 import { folded } from './fold.ts'
 import { hyphenatedText } from './hyphens.ts'
 import { soughtBy } from './sought.ts'
-import { addWords } from './split.ts'
+import { addWords, plainText } from './split.ts'
 
-export const textRules = { folded, addWords, soughtBy, hyphenatedText }
+export const textRules = { folded, addWords, soughtBy, hyphenatedText, plainText }
 export type TextRules = typeof textRules

@@ -102,6 +102,33 @@ export const queryRules = [
     },
   },
   {
+    title: 'WAY4 alphabetical: in pages, snapshots, transactions, live results and writes by query',
+    async run(way: Way) {
+      const { db, elsewhere } = way
+      const { people } = db.collections
+      await people.putMany([personOf('a', 'Tea'), personOf('b', 'Émile'), personOf('c', 'apples')])
+      const ids = (rows: readonly { id: string }[] | undefined) => rows?.map(({ id }) => id).join('')
+      const query = { where: { team: owner }, orderBy: 'name', alphabetical: true, limit: 2 } as const
+      const check = async (from: Pick<typeof people, 'page'>) => {
+        const first = await from.page(query)
+        const second = await from.page({ ...query, after: first.cursor })
+        expect([ids(first.documents), ids(second.documents), second.cursor]).toEqual(['cb', 'a', null])
+      }
+      await check(people)
+      await db.transaction(tx => check(tx.collections.people))
+      const snapshot = await db.snapshot()
+      await check(snapshot.collections.people).finally(() => snapshot.close())
+
+      const list = people.live(query)
+      list.subscribe(() => {})
+      expect(ids(await list.ready)).toBe('cb')
+      await elsewhere.collections.people.update('c', { name: 'zebra' })
+      await eventually(way, () => expect(ids(list.current)).toBe('ba'))
+      expect(await people.deleteMany({ ...query, limit: 1 })).toEqual({ count: 1 })
+      expect(ids(await people.find(query))).toBe('ac')
+    },
+  },
+  {
     title: 'WAY4 where uses an index that the rules open, although another fits better',
     async run({ db }: Way) {
       const { tasks } = db.collections

@@ -38,6 +38,11 @@ const openOn = (core: Core, ...declared: Parameters<typeof declaring>) =>
   createDatabase(core, undefined, { collections: collectionLayer(declaring(...declared)), live: createLivePage })
 const idsOf = (items: readonly Item[] | undefined) => items?.map(({ id }) => id)
 
+function anyQueryOf(random: SeededRandom, indexes: readonly Index[]): Query {
+  const query = queryOf(random, indexes)
+  return query.orderBy?.length && random.chance(0.25) ? { ...query, alphabetical: true } : query
+}
+
 async function watch(items: Items, queries: readonly Query[]) {
   // A page loads the rules for text when it opens.
   await items.count()
@@ -99,13 +104,13 @@ it.each(seedsOf(8, 400))('before, while and after indexes are built and document
   const { items } = db.collections
   const checkLive = await watch(
     items,
-    Array.from({ length: 8 }, () => queryOf(random, indexes)),
+    Array.from({ length: 8 }, () => anyQueryOf(random, indexes)),
   )
   expect(await items.explain({ index: '0' } as object)).toMatchObject({ index: null })
   for (let step = 0, left = 30; left > 0; step++) {
-    const checkNextPage = await checkReads(items, model, queryOf(random, indexes))
+    const checkNextPage = await checkReads(items, model, anyQueryOf(random, indexes))
     const isolation = random.pick(['read-committed', 'serializable'] as const)
-    await db.transaction(tx => checkReads(tx.collections.items, model, queryOf(random, indexes)), { isolation })
+    await db.transaction(tx => checkReads(tx.collections.items, model, anyQueryOf(random, indexes)), { isolation })
     advance()
     // A write waits until its new unique index is in the catalog.
     const advancing = setInterval(advance, 20)
@@ -131,7 +136,7 @@ it.each(seedsOf(3, 100))('under drafts, SEED=%i', async seed => {
   await items.insertMany([...model.values()])
   const checks = []
   for (let step = 0; step < 16; step++) {
-    checks.push(await watch(items, [queryOf(random, indexes)]))
+    checks.push(await watch(items, [anyQueryOf(random, indexes)]))
     const item = itemOf(random, random.below(36))
     if (random.chance(0.3) && model.delete(item.id)) db.draft.items.delete(item.id)
     else db.draft.items.put(model.set(item.id, item).get(item.id)!)

@@ -7,6 +7,7 @@ export type Where = Readonly<Record<string, unknown>>
 export interface Query {
   readonly where: Where
   readonly orderBy: readonly Readonly<Record<string, 'asc' | 'desc'>>[] | undefined
+  readonly alphabetical?: boolean
   readonly reverse: boolean
   readonly offset: number
   readonly limit: number | undefined
@@ -157,9 +158,13 @@ export function columnsIn({ orderBy = [], reverse }: Query): (readonly [string, 
   return all.map(([field, direction]) => [field, (direction === 'desc') === reverse ? 1 : -1])
 }
 
+/** Right for the texts above. */
+const plain = (value: unknown) => (typeof value === 'string' ? value.normalize('NFKD').toLowerCase() : value)
+
 export const orderOf = (query: Query) => (a: Item, b: Item) => {
   const orders = columnsIn(query).map(([field, sign]) => {
-    const first = (item: Item) => valuesIn(item, field).sort((x, y) => sign * compare(x, y))[0]
+    const sorted = (item: Item) => valuesIn(item, field).map(value => (query.alphabetical ? plain(value) : value))
+    const first = (item: Item) => sorted(item).sort((x, y) => sign * compare(x, y))[0]
     return sign * compare(first(a), first(b))
   })
   return orders.find(Boolean) ?? 0

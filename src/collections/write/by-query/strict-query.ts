@@ -14,7 +14,7 @@ import type { Definition } from '../../schema/definitions.ts'
 import { fieldsOf } from '../../schema/field-tree.ts'
 
 /** These parts of a query are no conditions. */
-const optional = ['orderBy', 'reverse', 'offset', 'limit', 'after', 'include']
+const optional = ['orderBy', 'alphabetical', 'reverse', 'offset', 'limit', 'after', 'include']
 
 /**
  * Returns a copy without `include`, so that the query of a list can be passed.
