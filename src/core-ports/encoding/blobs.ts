@@ -20,7 +20,16 @@ export interface BlobLike {
   readonly type: string
   readonly name?: string
   readonly lastModified?: number
-  arrayBuffer(): Promise<ArrayBuffer>
+  /** Older versions of jsdom lack it. */
+  arrayBuffer?(): Promise<ArrayBuffer>
+}
+
+interface BlobReader {
+  readonly result: ArrayBuffer
+  readonly error: unknown
+  onload(): void
+  onerror(): void
+  readAsArrayBuffer(blob: BlobLike): void
 }
 
 export interface BlobHead {
@@ -32,13 +41,21 @@ export interface BlobHead {
 const classes = globalThis as unknown as {
   readonly Blob?: new (parts: readonly Uint8Array[], options: object) => BlobLike
   readonly File?: new (parts: readonly Uint8Array[], name: string, options: object) => BlobLike
+  readonly FileReader?: new () => BlobReader
 }
 
-/** Also one of another realm, or of a derived class. */
+/** Also one of another realm, of a derived class, or of a simulated DOM. */
 export function isBlob(value: object): value is BlobLike {
   const tag = Object.prototype.toString.call(value)
-  return (tag === '[object Blob]' || tag === '[object File]') && typeof (value as BlobLike).arrayBuffer === 'function'
+  const blob = value as BlobLike & { readonly slice?: unknown }
+  const isTagged = tag === '[object Blob]' || tag === '[object File]'
+  if (typeof blob.arrayBuffer !== 'function') return isTagged && !!classes.FileReader && hasSizeAndType(blob)
+  // The classes of happy-dom have no tag.
+  return isTagged || (typeof blob.slice === 'function' && hasSizeAndType(blob))
 }
+
+const hasSizeAndType = ({ size, type }: BlobLike): boolean =>
+  Number.isInteger(size) && size >= 0 && typeof type === 'string'
 
 export function headOfBlob(blob: BlobLike): BlobHead {
   const { type, name, lastModified } = blob
@@ -135,7 +152,7 @@ function read({ blob, size }: Gap): Uint8Array | Promise<Uint8Array> {
 
 async function readWhole(blob: BlobLike, size: number): Promise<Uint8Array> {
   try {
-    const bytes = new Uint8Array(await blob.arrayBuffer())
+    const bytes = new Uint8Array(await (blob.arrayBuffer?.() ?? readWithReader(blob)))
     if (bytes.length !== size) throw new Error(`it has ${bytes.length} bytes, not ${size}`)
     contents.set(blob, bytes)
     return bytes
@@ -144,4 +161,13 @@ async function readWhole(blob: BlobLike, size: number): Promise<Uint8Array> {
     const message = `${what} cannot be read (${messageOf(cause)}); if its file was changed or removed, choose it again`
     throw new HarmonyError('INVALID_VALUE', message, { cause })
   }
+}
+
+function readWithReader(blob: BlobLike): Promise<ArrayBuffer> {
+  return new Promise((resolve, reject) => {
+    const reader = new classes.FileReader!()
+    reader.onload = () => resolve(reader.result)
+    reader.onerror = () => reject(reader.error)
+    reader.readAsArrayBuffer(blob)
+  })
 }

@@ -1,5 +1,5 @@
 /** Blobs and Files as values: the BLOB rules, where one way in is enough. */
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'
 import { open } from '../../../platform/node/entry.ts'
@@ -200,4 +200,40 @@ test('the command line writes a File as it reads it', () => {
   const parsed = parseValue(text)
   expect(parsed.ok && parsed.value instanceof File && valueToText(parsed.value)).toBe(text)
   expect(parseValue(text.replace('aGk=', '?')).ok).toBe(false)
+})
+
+/** As in happy-dom, the class has no tag. */
+class UntaggedFile {
+  readonly name = 'a.txt'
+  readonly type = 'text/plain'
+  readonly lastModified = 7
+  readonly size = 2
+  slice(): void {}
+  arrayBuffer = () => new Blob(['hi']).arrayBuffer()
+}
+
+/** As in older versions of jsdom, only a FileReader gives the content. */
+class ReaderOnlyFile {
+  readonly [Symbol.toStringTag] = 'File'
+  readonly name = 'a.txt'
+  readonly type = 'text/plain'
+  readonly lastModified = 7
+  readonly size = 2
+}
+
+test.each([UntaggedFile, ReaderOnlyFile])('a File of a simulated DOM is stored: %o', async Class => {
+  class FileReader {
+    readonly result = new TextEncoder().encode('hi').buffer
+    onload = (): void => {}
+    readAsArrayBuffer = () => queueMicrotask(this.onload)
+  }
+  vi.stubGlobal('FileReader', FileReader)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const db = await opened()
+  await db.put('k', new Class())
+  expect(await db.get('k')).toMatchObject({ name: 'a.txt', type: 'text/plain', lastModified: 7 })
+  expect(await textOf(db.get('k'))).toBe('hi')
+  // The Response of node-fetch has a size, too.
+  const response = Object.assign(new Response('hi'), { size: 2 })
+  await expect(db.put('k', response)).rejects.toMatchObject({ code: 'INVALID_VALUE' })
 })
