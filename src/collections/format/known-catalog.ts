@@ -115,7 +115,7 @@ export const outdatedIn = (error: object): string | undefined => outdated.get(er
  */
 export function assertReadable({ name, version, key }: StoredCollection, declared: Declared): void {
   if (version > declared.version) {
-    const message = `"${name}" has documents of version ${version}, and this app knows version ${declared.version}; reload it`
+    const message = `"${name}" has documents of version ${version}, and this app knows version ${declared.version}; reload or update the app. If you went back to older code on purpose, use another database name, or delete this database`
     const error = new HarmonyError('VERSION_MISMATCH', message)
     outdated.set(error, name)
     throw error

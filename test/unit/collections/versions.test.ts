@@ -151,6 +151,7 @@ it('newer code migrates documents when it reads them, and older code is told to 
   expect(await second.find({ index: 'last', eq: ['7'] })).toEqual([seven])
   await second.update(8, { vip: true })
   expect(await refusal(first.get(7))).toBe('VERSION_MISMATCH')
+  await expect(first.get(7)).rejects.toThrow(/reload.*older code.*another database name/)
   expect(await refusal(first.insert({ id: 1000, name: 'x' }))).toBe('VERSION_MISMATCH')
   expect(events.filter(({ type }) => type === 'outdated')).toEqual([{ type: 'outdated', collection: 'guests' }])
   // The background work rewrites all documents, and builds the indexes from them.
