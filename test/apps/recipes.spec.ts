@@ -1,13 +1,15 @@
-/** The apps of docs/guides/recipes.md, with the real libraries. */
+/** The apps of docs/guides/recipes.md and of the guides for frameworks, with the real libraries. */
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'
 import { installPackages } from '../../scripts/install-packages.mjs'
-import { root } from '../examples/markdown.ts'
+import { examplesIn, pathOf, root } from '../examples/markdown.ts'
 import { npmEnvironment } from '../support/npm.ts'
 import { type Line, packInto, qualityOf } from './app.ts'
 import { packages, Recipe } from './recipes/recipe.ts'
 import { startSupabase } from './recipes/supabase-mock.ts'
+import { textOf } from './tutorial.ts'
 
 interface Device {
   readonly page: Page
@@ -91,13 +93,63 @@ async function reconnect({ page, line }: Device): Promise<void> {
   await page.evaluate(() => dispatchEvent(new Event('online')))
 }
 
-test('Next.js renders the notes of the session, and keeps them live @once', async ({ recipe, newDevice }) => {
-  test.slow()
-  recipe.follow('Next.js')
+async function startNext(recipe: Recipe): Promise<void> {
   // By default, a build asks the public registry for advisories.
   const config = { turbopack: { root }, experimental: { agentUpgrade: false } }
   recipe.write('next.config.js', `export default ${JSON.stringify(config)}`)
   await recipe.start({ NEXT_TELEMETRY_DISABLED: '1', NEXT_IGNORE_INCORRECT_LOCKFILE: '1' })
+}
+
+const databasesIn = ({ folder }: Recipe): string[] => readdirSync(folder).filter(name => name.endsWith('.harmony'))
+
+test("Vitest tests the tutorial's components, and stores nothing @once", ({ recipe }) => {
+  test.slow()
+  for (const file of examplesIn('first-app', textOf('first-app')))
+    if (/^(tsx?|jsonc) tutorial$/.test(file.kind)) recipe.write(pathOf(file), file.text)
+  recipe.link('react', 'react-dom', 'zod', 'happy-dom')
+  recipe.follow('test-components.md')
+  recipe.write(
+    'src/files.test.ts',
+    `import { openDatabase } from 'harmonydb'
+    import { expect, test } from 'vitest'
+    test('a File of this DOM is stored', async () => {
+      const db = await openDatabase({ name: 'files' })
+      await db.put('k', new File(['hi'], 'a.txt'))
+      const file = await db.get('k')
+      expect([file instanceof File, file.name, await file.text()]).toEqual([true, 'a.txt', 'hi'])
+    })`,
+  )
+  for (const dom of ['jsdom', 'happy-dom']) {
+    recipe.copy('test-components.md', 'vitest.config.ts', text => text.replace('jsdom', dom))
+    expect(recipe.finish({ NO_COLOR: '1', VITEST_MAX_WORKERS: '1' })).toMatch(/Tests +4 passed/)
+  }
+  expect(databasesIn(recipe)).toEqual([])
+})
+
+test('a local-first page of Next.js opens its database only in the browser @once', async ({ recipe, newDevice }) => {
+  test.slow()
+  recipe.follow('nextjs.md')
+  await startNext(recipe)
+  const { page, line } = await newDevice()
+  await add(page, 'bread')
+  await shows(page, 'bread')
+  const tab = await page.context().newPage()
+  await tab.goto(page.url())
+  await shows(tab, 'bread')
+  expect(await page.evaluate(async () => (await fetch('/')).text())).toContain('Loading')
+  await page.reload()
+  await shows(page, 'bread')
+  line.cut()
+  await add(page, 'apples')
+  await shows(page, 'apples', 'bread')
+  await shows(tab, 'apples', 'bread')
+  expect(databasesIn(recipe)).toEqual([])
+})
+
+test('Next.js renders the notes of the session, and keeps them live @once', async ({ recipe, newDevice }) => {
+  test.slow()
+  recipe.follow('Next.js')
+  await startNext(recipe)
   const [{ page: ada }, { page: other, line }] = [await newDevice(), await newDevice()]
   const htmlOf = (page: Page) => page.evaluate(async () => (await fetch('/')).text())
   const askForAda = (page: Page) =>

@@ -100,6 +100,31 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       await expect.poll(stored).toEqual([])
     }),
 
+  async 'import-a-file'(page, show) {
+    const witness = { dir: test.info().outputPath('witness') }
+    let server = await startSignalingServer({ port: 0, witness })
+    try {
+      await show('<Import />')
+      await page.evaluate(`db.cluster.share({ via: '${server.url}/signal', witness: true })`)
+      await page.waitForFunction(`db.cluster.status().witness === 'ok'`)
+      await server.close()
+      await page.waitForFunction(`db.cluster.status().health === 'no-quorum'`)
+      const buffer = Buffer.from('id,text,cents\r\nb1,Rent,90000\r\nb7,Tea,\r\nb8,Soap,250\r\nb9,Tea, green,300\r\n')
+      await page.locator('input').setInputFiles({ name: 'june.csv', mimeType: 'text/csv', buffer })
+      const invalid = ['Line 3 is not valid', 'Line 5 is not valid']
+      await expect(page.getByRole('alert')).toHaveText(invalid)
+      await expect(page.getByRole('status')).toHaveText('3 expenses, 2 pending')
+
+      server = await startSignalingServer({ port: Number(new URL(server.url).port), witness })
+      await expect(page.getByRole('alert')).toHaveText([...invalid, 'b1 was imported before OK'])
+      await expect(page.getByRole('status')).toHaveText('3 expenses, 0 pending')
+      await page.getByText('OK').click()
+      await expect(page.getByRole('alert')).toHaveText(invalid)
+    } finally {
+      await server.close()
+    }
+  },
+
   async 'sync-state'(page, show) {
     const witness = { dir: test.info().outputPath('witness') }
     let server = await startSignalingServer({ port: 0, witness })

@@ -13,7 +13,7 @@
  *   sh serves    the same; the last command runs until it is stopped
  *   sh beside    in the directory of the page's first `sh serves` block, while that runs
  *   tsx          React components that stand alone; they run in a browser
- *   js recipe    a file of the app under its heading; also `jsx`, `svelte` and `html`
+ *   js recipe    a file of the app under its heading; also `jsx`, `ts`, `tsx`, `svelte`, `html`
  *   sh recipe    installs, builds and serves that app
  *   ts tutorial  a file of the reader's project; also `tsx`, `js`, `jsonc` and `html`
  *   sh tutorial  commands in that project, which test/apps/tutorials.spec.ts follows step by step
@@ -38,7 +38,7 @@ const kinds = new Set([
   ...['ts', 'ts tab', 'ts tabs', 'ts guest', 'ts file', 'tsx'],
   ...['sh', 'sh serves', 'sh beside'],
   ...['ts page', 'tsx page'],
-  ...['js recipe', 'jsx recipe', 'svelte recipe', 'html recipe', 'sh recipe'],
+  ...['js recipe', 'jsx recipe', 'ts recipe', 'tsx recipe', 'svelte recipe', 'html recipe', 'sh recipe'],
   ...['ts tutorial', 'tsx tutorial', 'js tutorial', 'jsonc tutorial', 'html tutorial', 'sh tutorial'],
 ])
 /** Blocks that show text, and are not run. */

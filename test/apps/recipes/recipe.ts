@@ -1,6 +1,7 @@
 /**
- * An app of docs/guides/recipes.md: its files and commands as they stand there, with the packed
- * package. Only `npm install` is replaced, by links to the pinned packages of this folder.
+ * An app of a guide, such as docs/guides/recipes.md: its files and commands as they stand there,
+ * with the packed package. Only `npm install` is replaced, by links to the pinned packages of this
+ * folder.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -19,7 +20,9 @@ const npx = `npx() {
   esac
 }`
 
+/** @param heading One of the recipes, or the file name of a guide that is one app. */
 function blocksOf(heading: string): Example[] {
+  if (heading.endsWith('.md')) return examplesIn(heading, readFileSync(`${root}docs/guides/${heading}`, 'utf8'))
   const sections = readFileSync(`${root}docs/guides/recipes.md`, 'utf8').split(/^## /m)
   return examplesIn(heading, sections.find(text => text.startsWith(`${heading}\n`))!)
 }
@@ -46,19 +49,23 @@ export class Recipe {
     const script = blocks.find(({ kind }) => kind === 'sh recipe')!
     const [install, ...commands] = script.text.split('\n')
     this.commands = commands
-    for (const name of /^npm install (.+)/.exec(install!)![1]!.split(' ')) {
-      mkdirSync(dirname(this.installed(name)), { recursive: true })
-      symlinkSync(join(packages, 'node_modules', name), this.installed(name))
-    }
+    this.link(.../^npm install (?:-D )?(.+)/.exec(install!)![1]!.split(' '))
     for (const file of blocks) if (file !== script) this.copy(heading, pathOf(file))
   }
 
-  copy(heading: string, path: string): void {
+  link(...names: readonly string[]): void {
+    for (const name of names) {
+      mkdirSync(dirname(this.installed(name)), { recursive: true })
+      symlinkSync(join(packages, 'node_modules', name), this.installed(name))
+    }
+  }
+
+  copy(heading: string, path: string, edit = (text: string) => text): void {
     const { text } = blocksOf(heading).find(block => block.kind !== 'sh recipe' && pathOf(block) === path)!
     // Otherwise a package of the checkout would stand in for one that the reader lacks.
     for (const [, name] of text.matchAll(/ from '((?:@[\w-]+\/)?[\w-]+)['/]/g))
       assert(existsSync(this.installed(name!)), `${path} imports ${name}, which the recipe does not install`)
-    this.write(path, text)
+    this.write(path, edit(text))
   }
 
   write(path: string, text: string): void {
@@ -69,6 +76,17 @@ export class Recipe {
   /** Runs the commands, and resolves once the last one serves. */
   start(env: Readonly<Record<string, string>> = {}): Promise<void> {
     return this.run(this.commands, env)
+  }
+
+  /** Runs commands that end by themselves, and returns what they have printed. */
+  finish(env: Readonly<Record<string, string>> = {}): string {
+    const { args, variables } = this.shellFor(this.commands, env)
+    return execFileSync('bash', args, {
+      env: { ...process.env, ...variables },
+      encoding: 'utf8',
+      stdio: ['ignore', 'pipe', 'inherit'],
+      timeout: 240_000,
+    })
   }
 
   /** Kills the server, and runs the last command again. */
@@ -88,10 +106,18 @@ export class Recipe {
   }
 
   private async run(commands: readonly string[], env: Readonly<Record<string, string>>): Promise<void> {
-    const script = [npx, 'cd "$0"', ...commands].join('\n').replace(/vite preview$/, '$& --host 127.0.0.1 --port 0')
+    const { args, variables } = this.shellFor(commands, env)
+    this.server = this.processes.start('bash', args, variables)
+    this.port = Number(await this.server.printed(/(?:^|Local: +)http:\/\/127\.0\.0\.1:(\d+)[/\n]/m))
+  }
+
+  private shellFor(commands: readonly string[], env: Readonly<Record<string, string>>) {
+    const script = [npx, 'cd "$0"', ...commands]
+      .join('\n')
+      .replace(/vite preview$/, '$& --host 127.0.0.1 --port 0')
+      .replace(/next start$/, '$& --hostname 127.0.0.1 --port 0')
     const variables = { ...env, PORT: '0', RECIPE_PROGRAMS: join(packages, 'node_modules/.bin') }
-    this.server = this.processes.start('bash', ['-euc', script, this.folder], variables)
-    this.port = Number(await this.server.printed(/(?:^|Local: +)http:\/\/127\.0\.0\.1:(\d+)\//m))
+    return { args: ['-euc', script, this.folder], variables }
   }
 
   private stop(): Promise<void> {
