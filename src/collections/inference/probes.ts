@@ -175,10 +175,10 @@ export function varied(value: unknown): unknown {
   })
 }
 
-/** Changes whatever a time could be computed from, and leaves words and flags alone. */
+/** Changes whatever a time could be computed from, also 0, and leaves words and flags alone. */
 export const shifted = (value: unknown): unknown =>
   mapLeaves(value, leaf => {
-    if (typeof leaf === 'number') return leaf * 2
+    if (typeof leaf === 'number') return leaf * 2 || 1
     if (typeof leaf === 'string') return leaf.replace(/\d(?!\d)/g, digit => (digit === '1' ? '2' : '1'))
-    return leaf instanceof Date ? new Date(Number(leaf) * 2) : leaf
+    return leaf instanceof Date ? new Date(Number(leaf) * 2 || 1e12) : leaf
   })
