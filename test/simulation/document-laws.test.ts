@@ -63,6 +63,7 @@ const kept = [
   [71940108, 28],
   [71940139, 14],
   [71950028, 61],
+  [71960003, 94],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {
