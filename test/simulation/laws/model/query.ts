@@ -97,8 +97,11 @@ export function matching(app: App, documents: readonly Fields[], query: Query): 
   const sign = Object.values(query.orderBy ?? {}).includes('desc') === (query.reverse ?? false) ? 1 : -1
   const compare = (a: Fields, b: Fields): number =>
     sign * (columns.map(name => order(valuesOf(a, name)[0], valuesOf(b, name)[0])).find(Boolean) ?? 0)
+  // Unlike a range in `where`, that of an index goes on into the types that sort later.
+  const isInRange = (one: Fields): boolean =>
+    query.gte === undefined || valuesOf(one, columns[0]!).some(value => order(value, atomOf(query.gte)) >= 0)
   return documents
-    .filter(one => meets(one, query.where ?? {}) && meets(one, { [columns[0]!]: { gte: query.gte } }))
+    .filter(one => meets(one, query.where ?? {}) && isInRange(one))
     .filter(one => !isFields(query.after) || compare(one, query.after) > 0)
     .sort(compare)
 }
