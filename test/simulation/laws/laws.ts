@@ -81,6 +81,10 @@ async function checkReleased(drawn: Case, own: Played, released: Build): Promise
     throw new Violation('Released', `the release has the effect where ${cause}`, own.lines)
   if (!handsOver) return
   const isUpgrade = drawn.release.seed % 2 === 0
+  // The release has then never sent that draft, so its own run does not show that it can.
+  const wasRefusedAtCall = ({ seed }: Decision): boolean =>
+    old.decisions.some(one => one.seed === seed && !one.isPending && one.cause !== undefined)
+  if (!isUpgrade && own.decisions.some(one => one.isPending && !one.cause && wasRefusedAtCall(one))) return
   const { violation } = await play({ ...drawn, later: [] }, isUpgrade ? [released, thisBuild] : [thisBuild, released])
   const who = `the release ${isUpgrade ? 'makes' : 'sends'} the drafts`
   if (violation) throw new Violation('Released', `if ${who}, ${violation.finding}`, violation.lines)
