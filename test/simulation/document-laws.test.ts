@@ -66,6 +66,7 @@ const kept = [
   [71950052, 89],
   [71960003, 94],
   [71960027, 39],
+  [71960048, 67],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

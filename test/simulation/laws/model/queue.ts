@@ -129,6 +129,10 @@ export class Queue {
         return new Refusal('an element to remove was stored otherwise than shown', ['VALIDATION', 'ABSENT'])
       if (release || wasShown) doubts.unshift('a pending arrayRemove finds nothing')
     }
+    const isForeign = (one: Verdict): boolean =>
+      !(one instanceof Refusal) && one.doubts.includes('a field belongs to another variant')
+    if (release && !isMutator && isForeign(verdict) && !isForeign(verdictOn(screen, call)))
+      doubts.push('a migrated update has lost its variant')
     return { ...verdict, doubts: [...doubts, ...verdict.doubts] }
   }
 }

@@ -42,6 +42,7 @@ export type Doubt =
   | 'a converted field may differ from its base'
   | 'a renamed field is removed without a base'
   | 'a pending arrayRemove finds nothing'
+  | 'a migrated update has lost its variant'
 
 /** A default takes the place of a stripped value, and may collide before the loss is noticed. */
 export const codesOf = (doubts: readonly Doubt[]): readonly string[] => [
