@@ -3,7 +3,7 @@ import type { Release } from './app.ts'
 import { isOperator } from './change.ts'
 import { type Call, Defaults, nextId, type State, type Verdict, verdictOn } from './collection.ts'
 import { namesOf } from './query.ts'
-import { contains, isFields, isGenerated, known, Unknown } from './values.ts'
+import { contains, isEqual, isFields, isGenerated, known, Unknown } from './values.ts'
 import { codesOf, type Doubt, Refusal } from './verdict.ts'
 
 export interface Pending {
@@ -127,7 +127,11 @@ export class Queue {
       const wasShown = !(shown instanceof Refusal) && shown.absent.length < verdict.absent.length
       if (wasShown && !hasOtherBase && !isMutator)
         return new Refusal('an element to remove was stored otherwise than shown', ['VALIDATION', 'ABSENT'])
-      if (release || wasShown) doubts.unshift('a pending arrayRemove finds nothing')
+      // The screen may have had the element, although it has refused the removal.
+      const isOnScreen = (one: unknown) =>
+        isFields(one) && contains(screen.documents.get(idOf(call, screen) as string), part => isEqual(part, one))
+      const wasOffered = shown instanceof Refusal && !isMutator && verdict.absent.some(isOnScreen)
+      if (release || wasShown || wasOffered) doubts.unshift('a pending arrayRemove finds nothing')
     }
     const isForeign = (one: Verdict): boolean =>
       !(one instanceof Refusal) && one.doubts.includes('a field belongs to another variant')
