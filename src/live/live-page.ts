@@ -190,7 +190,8 @@ class Page implements LivePage, FramedPage {
         this.renew()
         this.unshown.release()
         this.explain(error)
-        this.writes.shown(Number.POSITIVE_INFINITY)
+        // A lost snapshot, as when the holder changes, only delays the results that writes await.
+        if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || this.isReplaced) this.writes.shown(Number.POSITIVE_INFINITY)
         const ended = this.host.ended()
         if (ended !== undefined) this.end(ended)
         else if (!isHarmonyError(error)) this.end(error)
