@@ -17,6 +17,10 @@ import { isArray } from '../../core-ports/options.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
 import type { RulesHost } from './rules.ts'
 
+export interface GuardHost extends RulesHost {
+  readonly documents?: { readonly definitions: readonly Definition[] } | undefined
+}
+
 /** One value in a lookup. */
 interface Operand {
   /** Its place in the lookup, such as `where.email`. */
@@ -37,7 +41,7 @@ const warned = new WeakMap<object, Set<string>>()
 
 /** For one run of a rule or a call. */
 export class ClaimGuard {
-  private readonly host: Pick<RulesHost, 'rules' | 'report'>
+  private readonly host: GuardHost
   private readonly what: string
   private readonly isCall: boolean
   /** The claims that the run has read in vain, each with what it has got. */
@@ -48,7 +52,7 @@ export class ClaimGuard {
   private failure: Error | undefined
 
   /** @param what Names the function for the operator. */
-  constructor(host: Pick<RulesHost, 'rules' | 'report'>, what: string, isCall = false) {
+  constructor(host: GuardHost, what: string, isCall = false) {
     this.host = host
     this.what = what
     this.isCall = isCall
@@ -70,7 +74,8 @@ export class ClaimGuard {
   }
 
   /** Call it before each lookup. @throws TypeError, which only the operator sees. */
-  check(lookup: Lookup, definition?: Definition): void {
+  check(lookup: Lookup, collection?: string): void {
+    const definition = this.host.documents?.definitions.find(({ name }) => name === collection)
     const operands = [...operandsOf(lookup, definition)]
     const hasUserId = operands.some(({ value }) => value === this.userId)
     for (const { at, fields, value, isBare } of operands) {

@@ -3,12 +3,11 @@
 import type { Entry, Key, KeyPart, Range, Reader, ReadOptions, Scan, ScanOptions, Who } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { Definition } from '../../collections/schema/definitions.ts'
 import { encodeRange } from '../../core-ports/encoding/range.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
-import { ClaimGuard } from './claim-guard.ts'
+import { ClaimGuard, type GuardHost } from './claim-guard.ts'
 import { inTime } from './in-time.ts'
-import type { RuleState, RulesHost } from './rules.ts'
+import type { RuleState } from './rules.ts'
 
 /** Gives the collections in a state. */
 export type CollectionsIn = (state: Reader) => object
@@ -17,10 +16,6 @@ const ownCollections: CollectionsIn = state => (state as Partial<RuleState>).col
 
 /** A rule has no use for the other options of a read. */
 const including = (options: object | undefined): object => ({ include: Object(options).include })
-
-interface Declaring {
-  readonly documents?: { readonly definitions: readonly Definition[] } | undefined
-}
 
 /** What a query, a total or a scan depends on: the name of a collection, or a range of keys. */
 export type Queried = string | ByteRange
@@ -37,7 +32,6 @@ export class RuleReader implements RuleState {
   readonly queried: Queried[] = []
   /** Of the current run. */
   private guard: ClaimGuard | undefined
-  private definitions: readonly Definition[] | undefined
 
   constructor(reader: Reader, max: number, collectionsIn = ownCollections) {
     this.reader = reader
@@ -46,11 +40,10 @@ export class RuleReader implements RuleState {
   }
 
   /** Runs a rule with this reader. @throws What it throws, and ForGuest if it is slow. */
-  run(host: RulesHost & Declaring, name: string, who: Who, rule: (who: Who) => unknown): Promise<unknown> {
+  run(host: GuardHost, name: string, who: Who, rule: (who: Who) => unknown): Promise<unknown> {
     const what = `the rule "${name}"`
     const guard = new ClaimGuard(host, what)
     this.guard = guard
-    this.definitions = host.documents?.definitions
     return inTime(host.clock, host.limits.ruleMs, what, () => guard.run(who, rule))
   }
 
@@ -62,10 +55,7 @@ export class RuleReader implements RuleState {
       return read()
     }
     const querying = async <T>(collection: string, lookup: Lookup, read: () => Promise<T>): Promise<T> => {
-      this.guard?.check(
-        lookup,
-        this.definitions?.find(one => one.name === collection),
-      )
+      this.guard?.check(lookup, collection)
       this.queried.push(collection)
       return counting(1, read)
     }

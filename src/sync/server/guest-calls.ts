@@ -18,20 +18,14 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/
 import { hangs } from '../../drafts/send/hanging.ts'
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
-import { ClaimGuard } from '../rules/claim-guard.ts'
-import type { HostDocuments } from '../rules/host-documents.ts'
+import { ClaimGuard, type GuardHost } from '../rules/claim-guard.ts'
 import { inTime } from '../rules/in-time.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
-import type { RulesHost } from '../rules/rules.ts'
 import { timerShareOf } from './fair/tenants.ts'
 import { tellsOfSystem } from './system-errors.ts'
 
 type Run = (tx: Transaction, args: unknown) => unknown
 type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
-
-interface CallsHost extends RulesHost {
-  readonly documents?: HostDocuments | undefined
-}
 
 const resultBytesMax = 16 * 1024
 
@@ -43,11 +37,11 @@ const slowCallsMax = 1_000
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
-  private readonly host: CallsHost
+  private readonly host: GuardHost
   /** Drafts that wait because their function was too slow: how often, and since when. */
   private readonly slow = new Map<string, { readonly times: number; readonly sinceMs: number }>()
 
-  constructor(host: CallsHost) {
+  constructor(host: GuardHost) {
     this.host = host
     this.calls = new Map(Object.entries((host.rules.calls ?? {}) as Readonly<Record<string, Call>>))
   }
@@ -73,12 +67,7 @@ export class GuestCalls {
     tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
     const guard = new ClaimGuard(this.host, `the function "${name}"`, true)
-    const definitions = this.host.documents?.definitions
-    tx.defaults.onLookup = (collection, lookup) =>
-      guard.check(
-        lookup,
-        definitions?.find(one => one.name === collection),
-      )
+    tx.defaults.onLookup = (collection, lookup) => guard.check(lookup, collection)
     const run = async (caller: Who): Promise<unknown> => {
       const given = decodeArgument(request.args)
       if (typeof call === 'function') return call(calledBy(tx, caller), given)
