@@ -17,6 +17,7 @@ import { innerCall } from '../database/transaction/inner-writes.ts'
 import { encodeId, type Fields } from './format/layout.ts'
 import { storedFields } from './format/stored-document.ts'
 import { fieldOf } from './format/values.ts'
+import { noteRead } from './inference/migrated-document.ts'
 import { LiveCount } from './live/count.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live/query.ts'
 import { rewriteSome } from './maintenance/migration.ts'
@@ -217,9 +218,11 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     let first: readonly Fields[] = []
     const peek = (): unknown => {
       if (kind === 'count') return peekDocuments(space, definition, given)?.length
-      const found = peekDocuments(space, definition, given, row =>
-        space.changes.remember(storedFields(row, definition.name), row.timestamp()),
-      )
+      const found = peekDocuments(space, definition, given, row => {
+        const fields = storedFields(row, definition.name)
+        noteRead(row, fields, definition)
+        return space.changes.remember(fields, row.timestamp())
+      })
       first = found ?? []
       if (definition.recent?.isStarted) for (const document of first) noteCollection(document, definition.edited)
       return found && view(Object.freeze(found))

@@ -45,16 +45,12 @@ function fixed(inputs: readonly unknown[], parsers: readonly Parser[], likely: (
   const [first, ...others] = accepting(parsers)
   if (first === undefined) return inputs
   const isAgreed = others.every(({ made }) => isSame(made, first.made))
-  const filledBy = ({ parse, made }: typeof first) => withAll(inputs, drawnIn(inputs, made, atOnce(parse, inputs)))
-  const possible = isAgreed ? [] : accepting(likely())
-  // An unseen document may be of any variant. Defaults that all others strip can do no harm.
-  const drawing = possible.find(one => filledBy(one) !== inputs)
-  const isHarmless =
-    drawing && possible.every(one => one === drawing || isSame(atOnce(one.parse, filledBy(drawing)), one.made))
-  const { parse, made } = isHarmless ? drawing : (possible[0] ?? first)
+  const { parse, made } = isAgreed ? first : (accepting(likely())[0] ?? first)
   if (isSame(made, inputs)) return inputs
   // Where variants differ, only the run knows which applies. Ids and times cannot wait for it.
-  const outputs = isAgreed ? (withStripped(made, inputs) as unknown[]) : filledBy({ parse, made })
+  const outputs = isAgreed
+    ? (withStripped(made, inputs) as unknown[])
+    : withAll(inputs, drawnIn(inputs, made, atOnce(parse, inputs)))
   return isSame(atOnce(parse, outputs), made) ? outputs : inputs
 }
 

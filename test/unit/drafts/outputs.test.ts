@@ -31,14 +31,3 @@ it('keeps the fields of a newer schema beside new defaults', () => {
   const schema = row.extend({ list: z.array(z.object({ done: z.boolean().default(false) })) })
   expect(output(schema, { list: [{ due: 1 }] })).toEqual({ list: [{ due: 1, done: false }] })
 })
-
-it('fixes the random defaults of one variant for an unseen document, if the others strip them', () => {
-  const variant = (kind: string, part: z.ZodRawShape) =>
-    z.object({ id: z.string(), kind: z.literal(kind), part: z.object(part) })
-  const drawing = variant('two', { text: z.string(), tag: z.string().default(() => crypto.randomUUID()) })
-  const beside = (part: z.ZodRawShape) =>
-    output(z.discriminatedUnion('kind', [variant('one', part), drawing]), { part: { text: 'a' } })
-  expect(beside({})).toEqual({ part: { text: 'a', tag: expect.any(String) } })
-  expect(beside({ text: z.string() })).toEqual({ part: { text: 'a', tag: expect.any(String) } })
-  expect(beside({ tag: z.string().optional() })).toEqual({})
-})
