@@ -125,7 +125,8 @@ function assertChange(
   }
   // Without its tag, a union may judge the change by another variant than the stored one.
   const undecided = new Set(variants.map(([place]) => place[0]))
-  if (undecided.size > 0) assertPatched({ name, schema }, change)
+  const isUndecided = (field: unknown): boolean => undecided.has(undefined) || undecided.has(`${field}`)
+  if (undecided.size > 0) assertSomeVariantTakes({ name, schema }, change, isUndecided)
   if (undecided.has(undefined)) return
   // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
   const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(operandsOf(change))), [key]: Symbol() })
@@ -138,10 +139,14 @@ function assertChange(
 }
 
 /** A tab that lacks a field cannot check its value. The call refuses one that no variant takes. */
-function assertPatched(definition: Pick<Definition, 'name' | 'schema'>, change: Fields): void {
+function assertSomeVariantTakes(
+  definition: Pick<Definition, 'name' | 'schema'>,
+  change: Fields,
+  isUndecided: (field: unknown) => boolean,
+): void {
   const known = merged({}, change)
   mapChange(change, (value, path) => {
-    if (path.length === 1 || value === undefined || isOperator(value)) return
+    if ((path.length === 1 && !isUndecided(path[0])) || value === undefined || isOperator(value)) return
     const schemas = fieldsOf(definition).schemasAt(path, known)
     const issues = schemas.map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
     if (issues.length > 0 && !issues.includes(undefined) && !fieldsOf(definition).mayPass(path, known))
