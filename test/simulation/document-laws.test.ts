@@ -68,6 +68,10 @@ const kept = [
   [71960003, 94],
   [71960027, 39],
   [71960048, 67],
+  [71970090, 84],
+  [71971007, 44],
+  [71971032, 83],
+  [71971106, 29],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

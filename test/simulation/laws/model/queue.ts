@@ -76,7 +76,8 @@ export class Queue {
     if (wasRefused) this.refused.push(draft)
     this.hasDiverged ||= wasRefused || verdictOn(state, call) instanceof Refusal
     this.hasGenerated ||= draft.isMutator
-    if (wasRefused && 'document' in call) this.lost.set(shownId, 'refused')
+    // The screen still has the document that has moved.
+    if (wasRefused && 'document' in call) this.lost.set(shownId, this.lost.get(shownId) ?? 'refused')
     else if (shownId !== idOf(call, state)) this.lost.set(shownId, 'moved')
     else if ('document' in call && this.lost.has(shownId)) this.lost.set(shownId, 'refused')
     // Without a screen, the first preview may come after the other user's write.
