@@ -86,11 +86,11 @@ export class Queue {
     return verdict
   }
 
-  /** Under another id it is another document, which gets its own generated ids (D22, D23). */
-  private namesIdOfMoved({ call, screen }: Pending): boolean {
-    const moved = [...screen.documents].flatMap(([id, one]) => (this.lost.get(id) === 'moved' ? [one] : []))
-    const wasShown = (text: string) => contains(moved, part => part instanceof Unknown && known(part) === text)
-    return contains(call, part => typeof part === 'string' && wasShown(part))
+  /** A mutator may write another document than shown, which gets its own ids (D22, D23). */
+  private namesUnstoredId(state: State, { call, screen }: Pending): boolean {
+    const has = ({ documents }: State, text: string) =>
+      contains([...documents.values()], part => part instanceof Unknown && known(part) === text)
+    return this.hasGenerated && contains(call, one => typeof one === 'string' && has(screen, one) && !has(state, one))
   }
 
   private verdictOn(state: State, draft: Pending): Verdict {
@@ -102,7 +102,7 @@ export class Queue {
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
     if (
       loss !== undefined ||
-      this.namesIdOfMoved(draft) ||
+      this.namesUnstoredId(state, draft) ||
       (!isMutator && mayCreate(this.refused, call, screen)) ||
       (this.hasGenerated && regenerates && contains(call, isGenerated))
     )
