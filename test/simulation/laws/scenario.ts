@@ -10,10 +10,10 @@ import type { Case, Step } from './draw/cases.ts'
 import { Judge, type Law, lawOf, outcomeOf, Violation } from './judge.ts'
 import { type App, newName, nextApp, type Release } from './model/app.ts'
 import { isOperator, namesTag, replacesObject } from './model/change.ts'
-import { type Call, Defaults, listOf, migrated, type State, verdictOn } from './model/collection.ts'
+import { type Call, Defaults, listOf, migrated, type State, type Verdict, verdictOn } from './model/collection.ts'
 import { mayCreate, type Pending, Queue } from './model/queue.ts'
 import type { Leaf, ObjectShape } from './model/schema.ts'
-import { contains, isFields, isGenerated } from './model/values.ts'
+import { contains, differOnlyInTime, isFields, isGenerated } from './model/values.ts'
 import { Refusal } from './model/verdict.ts'
 import { byQuery, draftOf, type Handle, isRead, needsMutator, perform } from './paths.ts'
 import { isHosted, type Page, Site } from './site.ts'
@@ -29,6 +29,13 @@ export interface Played extends Pick<Judge, 'lines' | 'decisions'> {
 const pollMs = 50
 /** Longer than any tab waits for the author of a draft. */
 const patienceMs = 20_000
+
+/** If it runs in one tick with an earlier mutator, an operand may equal that mutator's element. */
+function dependsOnTick(call: Call, verdict: Verdict): boolean {
+  if (verdict instanceof Refusal) return verdict.cause === 'an element to remove lacks a generated default'
+  const unites = contains(call, part => isOperator(part) && part.$ === 'arrayUnion')
+  return unites && contains(listOf(verdict.state), part => Array.isArray(part) && differOnlyInTime(part))
+}
 
 class Scenario {
   readonly judge = new Judge()
@@ -188,10 +195,7 @@ class Scenario {
     const isMutator = needsMutator(call, step.path)
     if (isMutator && this.mayOmitNewField(call, screen)) return screen
     const earlier = [...this.pending.values()]
-    // If both run in one tick of the clock, the operand may equal the mutator's element after all.
-    const lacksDefault =
-      verdict instanceof Refusal && verdict.cause === 'an element to remove lacks a generated default'
-    if (lacksDefault && earlier.some(one => one.isMutator)) return screen
+    if (earlier.some(one => one.isMutator) && dependsOnTick(call, verdict)) return screen
     const made = await outcomeOf(() => draftOf(db, structuredClone(call), step.path))
     if ('code' in made) return judge.decide('draft', step, call, verdict, made) ?? screen
     const draft = made.result as Draft

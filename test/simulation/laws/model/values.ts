@@ -57,3 +57,14 @@ export function visible(given: unknown): unknown {
 
 export const contains = (value: unknown, test: (part: unknown) => boolean): boolean =>
   test(value) || ((Array.isArray(value) || isFields(value)) && Object.values(value).some(one => contains(one, test)))
+
+function withoutTimes(value: unknown): unknown {
+  if (value instanceof Unknown) return value.moment ? 'now' : value
+  return Array.isArray(value) ? value.map(withoutTimes) : isFields(value) ? mapFields(value, withoutTimes) : value
+}
+
+/** Whether two of these elements differ only in their readings of the clock. */
+export const differOnlyInTime = (list: readonly unknown[]): boolean =>
+  list.some((one, at) =>
+    list.slice(0, at).some(other => !isEqual(one, other) && isEqual(withoutTimes(one), withoutTimes(other))),
+  )
