@@ -74,6 +74,7 @@ const kept = [
   [71971106, 29],
   [71973525, 84],
   [71974511, 21],
+  [71975515, 0],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

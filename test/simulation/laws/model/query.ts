@@ -1,6 +1,6 @@
 /** What a query selects. The model tests and sorts every document, whichever indexes exist. */
 import type { App } from './app.ts'
-import { type Field, leavesOf, variantsOf } from './schema.ts'
+import { leavesOf, type Shape, variantsOf } from './schema.ts'
 import { contains, type Fields, isFields, known } from './values.ts'
 import { type Doubt, refuse } from './verdict.ts'
 
@@ -62,6 +62,14 @@ export const namesOf = (app: App, query: Query): readonly string[] => [
   ...conditionsOf(query.where).map(([name]) => name),
 ]
 
+function isRequired(shape: Shape, path: readonly string[]): boolean {
+  if (shape.type === 'list') return isRequired(shape.of, path)
+  if (shape.type !== 'object') return path.length === 0
+  return variantsOf(shape).every(fields =>
+    fields.some(one => one.name === path[0] && one.presence === 'required' && isRequired(one.shape, path.slice(1))),
+  )
+}
+
 function check(app: App, query: Query, doubt: (cause: Doubt) => void): void {
   const leaves = leavesOf(app.shape)
   const assertFits = (name: string, value: unknown): void => {
@@ -81,11 +89,7 @@ function check(app: App, query: Query, doubt: (cause: Doubt) => void): void {
     assertFits(name, value)
     const { way } = leaves.find(({ path }) => path === name)!
     if (value !== null) continue
-    const isRequiredIn = (fields: readonly Field[]): boolean =>
-      leavesOf({ type: 'object', fields }).some(
-        leaf => leaf.path === name && leaf.way.every(({ presence }) => presence === 'required'),
-      )
-    if (variantsOf(app.shape).every(isRequiredIn)) refuse('after lacks a required field')
+    if (isRequired(app.shape, name.split('.'))) refuse('after lacks a required field')
     if (!(way[0]!.name in after) && ['required', 'nullable'].includes(way[0]!.presence))
       doubt('after lacks a field that may be null')
   }
