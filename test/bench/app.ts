@@ -9,11 +9,11 @@ import { absence, executableOf } from '../engines/driver/installed.ts'
 import { bundleApp } from './app/bundles.ts'
 import { type Gzipped, gzipped } from './app/site.ts'
 import { type Turn, takeTurn, visitCaseNames } from './app/turn.ts'
-import { workCaseNames } from './app/work.ts'
+import { draftCaseNames, workCaseNames } from './app/work.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 
-export const appCaseNames: readonly string[] = [...visitCaseNames, ...workCaseNames]
+export const appCaseNames: readonly string[] = [...visitCaseNames, ...workCaseNames, ...draftCaseNames]
 export const appEngineNames: readonly string[] = [
   'harmonydb',
   'harmonydb-url',
@@ -58,7 +58,9 @@ export async function reportApp(options: SuiteOptions, sizes: readonly number[])
       const results: Timed[] = []
       for (let round = 1; round <= rounds; round++) {
         for (const engine of rotated(engines, round)) {
-          const cases = options.cases.filter(name => !isImpossible(name, engine))
+          const cases = options.cases.filter(
+            name => !isImpossible(name, engine) && (engine.startsWith('harmonydb') || !draftCaseNames.includes(name)),
+          )
           if (cases.length === 0) continue
           progress(`round ${round} of ${rounds}, ${records} documents, ${browser}: ${engine}`)
           const onTime = (name: string, ms: number): void => {

@@ -84,6 +84,7 @@ test('app: visits, reloads and calls are measured from the page', async () => {
     'sort-20',
     'insert-until-live',
     'delete-1000',
+    'drafts-longest-task',
   ]
   const chosen = ['--browser', 'chromium', '--engine', 'harmonydb', '--cases', names.join(',')]
   const dir = test.info().outputPath('longer-than-the-path-of-a-socket-'.repeat(4))

@@ -5,11 +5,14 @@ import { noteSchema } from './schema.ts'
 
 export async function openHarmonyNotes(
   { collection, open }: Pick<typeof harmonydb, 'collection' | 'open'>,
-  options: { readonly tabs?: 'shared'; readonly storage?: { readonly dir: string } },
+  {
+    drafts,
+    ...options
+  }: { readonly tabs?: 'shared'; readonly drafts?: string; readonly storage?: { readonly dir: string } },
 ): Promise<Notes & { close(): Promise<void> }> {
   const indexes = { byList: ['list', 'at'], byAt: ['at'] } as const
   const collections = { notes: collection({ schema: noteSchema, key: 'id', indexes }) }
-  const db = await open({ name: 'app', collections, ...options })
+  const db = await open({ name: 'app', collections, ...options, ...(drafts && { offline: true }) })
   const { notes } = db.collections
   const since05: Pick<Notes, 'plannedPage' | 'firstByTitle' | 'deleteBetween'> = {
     plannedPage: list => notes.find({ where: { list }, orderBy: 'at', limit: pageLength }),
@@ -22,6 +25,7 @@ export async function openHarmonyNotes(
     insertAll: all =>
       notes.insertMany?.(all) ?? db.transaction(tx => Promise.all(all.map(note => tx.collections.notes.insert(note)))),
     insert: note => notes.insert(note),
+    draft: note => db.draft.notes.insert(note),
     rename: (id, title) => notes.update(id, { title }),
     get: id => notes.get(id),
     all: () => notes.find(),

@@ -27,6 +27,8 @@ export interface Notes {
   /** In one transaction. */
   insertAll(notes: readonly Note[]): Answer<unknown>
   insert(note: Note): Answer<unknown>
+  /** Only for an engine with optimistic writes. */
+  draft?(note: Note): { readonly kept: Promise<unknown>; readonly committed: Promise<unknown> }
   rename(id: number, title: string): Answer<unknown>
   get(id: number): Answer<Note | undefined>
   all(): Answer<readonly Note[]>

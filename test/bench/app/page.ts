@@ -3,7 +3,7 @@
  * imports the engine's bundle, opens the database, and reads a page of notes.
  */
 import type { Notes } from './notes.ts'
-import { checkPage, insertRange, need, runWork } from './work.ts'
+import { checkPage, importDrafts, insertRange, need, runWork } from './work.ts'
 
 export interface AppBundle {
   /** @param options From the query of the page's address. */
@@ -39,6 +39,7 @@ const app = {
     working ??= shown.then(({ notes }) => runWork(notes, count, cases))
     return Promise.race([working, new Promise<undefined>(resolve => setTimeout(resolve, callMsMax))])
   },
+  importDrafts: async () => importDrafts((await shown).notes),
   insertRange: async (from: number, to: number, count: number) => insertRange((await shown).notes, from, to, count),
 }
 Object.assign(globalThis, { app })

@@ -6,7 +6,7 @@ import { median } from '../measure.ts'
 import type { SuiteOptions } from '../suite-options.ts'
 import type { AppPage } from './page.ts'
 import { type Gzipped, type Site, startSite } from './site.ts'
-import { workCaseNames } from './work.ts'
+import { draftCaseNames, workCaseNames } from './work.ts'
 
 /** The cases that end with the first rows of a page. */
 export const visitCaseNames = ['first-visit', 'first-visit-slow', 'reload', 'reload-after-writes', 'second-tab']
@@ -42,8 +42,9 @@ async function useStorageAndWorker(): Promise<void> {
 
 export async function takeTurn(turn: Turn): Promise<void> {
   const { browser, files, cases } = turn
-  const [other, usual, deleting, slow] = await Promise.all([
+  const [other, usual, deleting, drafting, slow] = await Promise.all([
     startSite(new Map()),
+    startSite(files),
     startSite(files),
     startSite(files),
     startSite(files, slowBitsPerSecond),
@@ -52,16 +53,17 @@ export async function takeTurn(turn: Turn): Promise<void> {
     // No engine's first visit pays for the start of the browser or of its services.
     await (await browser.tab(other.url)).run(useStorageAndWorker)
     await rest(turn, browser.engine === 'firefox' ? 0.75 : 0.25)
-    const usualCases = cases.filter(name => name !== 'first-visit-slow' && name !== 'delete-1000')
+    const usualCases = cases.filter(name => !['first-visit-slow', 'delete-1000', ...draftCaseNames].includes(name))
     if (usualCases.length > 0) await useApp({ ...turn, cases: usualCases }, usual)
     // In a database of its own, because the reloads need all notes.
     if (cases.includes('delete-1000')) await useApp({ ...turn, cases: ['delete-1000'] }, deleting)
+    if (draftCaseNames.some(name => cases.includes(name))) await useDrafts(turn, drafting)
     if (!cases.includes('first-visit-slow')) return
     const tab = await emptyTab(turn, slow)
     const ms = await browser.slowed(slowFactor, () => visit(turn, tab, 0))
     turn.onTime('first-visit-slow', ms)
   } finally {
-    for (const site of [other, usual, deleting, slow]) site.stop()
+    for (const site of [other, usual, deleting, drafting, slow]) site.stop()
   }
 }
 
@@ -96,6 +98,15 @@ async function useApp(turn: Turn, site: Site): Promise<void> {
     for (const name of workCaseNames) if (name in times) onTime(name, times[name]!)
     await comeBack(turn, site, tab, stored)
   }
+  await tab.close()
+}
+
+async function useDrafts(turn: Turn, site: Site): Promise<void> {
+  const tab = await emptyTab(turn, site)
+  await tab.goto(`app.html?drafts=yes${turn.engine === 'harmonydb-shared' ? '&tabs=shared' : ''}`)
+  await firstRowsMs(tab, 0)
+  const times = await tab.run(() => app.importDrafts())
+  for (const name of draftCaseNames) if (turn.cases.includes(name)) turn.onTime(name, times[name]!)
   await tab.close()
 }
 

@@ -21,6 +21,9 @@ export const workCaseNames = [
 ] as const
 type WorkCase = (typeof workCaseNames)[number]
 
+/** They need a database with `offline`. */
+export const draftCaseNames = ['drafts-5000', 'drafts-longest-task']
+
 /** Milliseconds for one call, by case. */
 export type Times = Record<string, number>
 
@@ -64,6 +67,30 @@ async function longestStallMs(work: () => Promise<void>): Promise<number> {
   await work().finally(() => clearInterval(timer))
   tick()
   return longestMs
+}
+
+/** Imports into an empty collection as the guide does, while a live list shows the newest notes. */
+export async function importDrafts(notes: Notes, count = 5000, atOnce = 250): Promise<Times> {
+  let awaited: { readonly id: number | undefined; resolve(): void } | undefined
+  const untilFirst = (id: number | undefined) => new Promise<void>(resolve => (awaited = { id, resolve }))
+  const empty = untilFirst(undefined)
+  const stop = notes.followNewest(newest => void (newest && newest[0]?.id === awaited!.id && awaited!.resolve()))
+  await empty
+  const startMs = performance.now()
+  const longestMs = await longestStallMs(async () => {
+    const ends: Promise<unknown>[] = [untilFirst(count - 1)]
+    for (let first = 0; first < count; first += atOnce) {
+      const ids = Array.from({ length: atOnce }, (_, i) => first + i)
+      const drafts = ids.map(id => notes.draft!({ ...noteOf(id, count), at: id }))
+      ends.push(Promise.all(drafts.map(draft => draft.committed)))
+      await Promise.all(drafts.map(draft => draft.kept))
+    }
+    await Promise.all(ends)
+  })
+  const times = { 'drafts-5000': performance.now() - startMs, 'drafts-longest-task': longestMs }
+  stop()
+  need((await notes.count()) === count, 'the number of notes after their drafts')
+  return times
 }
 
 /** The same pages in both forms. They take turns, so that neither warms the other up. */
