@@ -88,6 +88,30 @@ export async function renumbered(): Promise<readonly string[][]> {
   return [returned, heard, await own.drafts()].map(drafts => drafts.map(({ id, serial }) => id + serial))
 }
 
+/** The sizes of the buffers that are stored and posted for bytes that are views of a large one. */
+export async function buffersOfViews(): Promise<Record<'stored' | 'heard', unknown[]>> {
+  const [own, other] = [await openSharedOutbox('views'), await openSharedOutbox('views')]
+  const view = new Uint8Array(1000).subarray(5, 8)
+  const sizesOf = (...all: (Uint8Array | undefined)[]) => all.flatMap(bytes => bytes?.buffer.byteLength ?? [])
+  const sizesIn = ({ args, author, defaults }: StoredDraft) => sizesOf(args, author, defaults?.bytes)
+  const heard: number[] = []
+  const hearing = new Promise<void>(resolve => {
+    other.onChange = change => {
+      if ('draft' in change) heard.push(...sizesIn(change.draft))
+      else if (change.type === 'removed') resolve(void heard.push(...sizesOf(change.result)))
+    }
+  })
+  const draft = { id: 'a', mutator: 'book', args: view, author: view }
+  const defaults = { revision: 1, bytes: view }
+  const added = await own.add(draft)
+  await own.keepDefaults(added, defaults)
+  const stored = [...(await own.drafts())]
+  await own.refuse({ ...added, ...draft, defaults }, 'taken')
+  stored.push(...(await own.drafts()))
+  await Promise.all([own.remove(added, '1', view), hearing])
+  return { stored: stored.flatMap(sizesIn), heard }
+}
+
 /** Adds a draft under the lock of an opening. */
 export async function addUnconfirmed(end: 'release' | 'close' | 'none'): Promise<void> {
   const outbox = await openSharedOutbox('unconfirmed')

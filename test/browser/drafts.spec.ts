@@ -107,6 +107,13 @@ test('OUT9 an outbox renumbers its last drafts, and tells its other users', asyn
   ])
 })
 
+test('an outbox stores and posts the bytes of a draft, and nothing else of their buffer', async ({ context }) => {
+  expect(await call(await tab(context), 'buffersOfViews')).toEqual({
+    stored: Array(6).fill(3),
+    heard: Array(6).fill(3),
+  })
+})
+
 test('D29, D31: a tab of the old app loses no field of the new one, also after that is closed', async ({ context }) => {
   const tagged = (...ids: number[]) => ids.map(id => ({ id, tag: `tag ${id}` }))
   const [old, first] = [await tab(context), await tab(context)] as [Page, Page]

@@ -31,7 +31,7 @@
  * Lock, which `deleteDatabase` takes before it removes anything.
  */
 import { type DBSchema, type IDBPDatabase, type IDBPObjectStore, openDB, unwrap } from 'idb'
-import { equalBytes } from '../../../src/base/bytes.ts'
+import { copyBytes, equalBytes } from '../../../src/base/bytes.ts'
 import { databaseClosed, HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type {
   NewDraft,
@@ -139,7 +139,7 @@ class SharedOutbox implements Outbox {
   }
 
   readonly add = this.grouped(async (db, calls: [draft: NewDraft, after?: number][]) => {
-    const drafts = calls.map(([draft]) => ({ ...draft, reason: undefined }))
+    const drafts = calls.map(([draft]) => ({ ...cloneable(draft), reason: undefined }))
     const after = calls.reduce((most, [, one = 0]) => Math.max(most, one), 0)
     const serials = await atOnce(db.transaction('drafts', 'readwrite', strict), async store => {
       const skip = after > this.lastSerial ? skipPast(store, after) : []
@@ -182,7 +182,7 @@ class SharedOutbox implements Outbox {
       return calls.map(([{ serial }, defaults]) => {
         const draft = found.get(serial)
         if (draft === undefined || defaults.revision <= (draft.defaults?.revision ?? 0)) return draft?.defaults
-        found.set(serial, { ...draft, defaults })
+        found.set(serial, cloneable({ ...draft, defaults }))
         store.put(found.get(serial), serial)
         return undefined
       })
@@ -191,7 +191,7 @@ class SharedOutbox implements Outbox {
   })
 
   async refuse(draft: StoredDraft, reason: string, code?: string): Promise<void> {
-    const refused = { ...draft, reason, code }
+    const refused = { ...cloneable(draft), reason, code }
     const { serial, ...rest } = refused
     await this.use(async db => {
       const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
@@ -220,7 +220,7 @@ class SharedOutbox implements Outbox {
         type: 'removed',
         id,
         version,
-        ...(result && { result }),
+        ...(result && { result: copyBytes(result) }),
         ...(inserted && { inserted }),
       })),
     )
@@ -438,6 +438,14 @@ const draftsDeleted = (): HarmonyError =>
 
 const interrupted = (): HarmonyError =>
   new HarmonyError('TIMEOUT', 'this tab was frozen while it had the drafts to itself; try again')
+
+/** A structured clone has the whole buffer of a view, and encoded values share one of 64 KiB. */
+const cloneable = <D extends NewDraft & Pick<StoredDraft, 'defaults'>>(draft: D): D => ({
+  ...draft,
+  args: copyBytes(draft.args),
+  ...(draft.author && { author: copyBytes(draft.author) }),
+  ...(draft.defaults && { defaults: { ...draft.defaults, bytes: copyBytes(draft.defaults.bytes) } }),
+})
 
 /** Makes the requests and commits, without waiting in between. */
 async function atOnce<Store, T>(

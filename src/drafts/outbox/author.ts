@@ -12,8 +12,7 @@ export interface Author {
 }
 
 export const encodeAuthor = ({ handle, fields }: Author): Uint8Array =>
-  // A copy, because IndexedDB stores the whole buffer of a view.
-  new ByteWriter().text(handle).raw(fields).finish().slice()
+  new ByteWriter().text(handle).raw(fields).finish()
 
 export function decodeAuthor(bytes: Uint8Array): Author | undefined {
   const reader = new ByteReader(bytes)
