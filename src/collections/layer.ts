@@ -3,6 +3,7 @@
 import type { CollectionDefinitions, Collections } from '../api/collection-types.ts'
 import type { DatabaseEvent } from '../api/types.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
+import { sliced } from '../database/pacing.ts'
 import { DocumentCollection } from './collection.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { draftDocuments } from './drafted/documents.ts'
@@ -80,6 +81,7 @@ export function layerOf<C extends CollectionDefinitions>(
         migrated: memories.of(access.name, one.name),
         beside: name => definitions.find(other => other.name === name),
         isOfGuest: !builds,
+        sliced: () => sliced(access.core),
         hasLoaded: access.isPreview ? access.core.hasLoaded : undefined,
         edited: { name: one.name, key: one.key, updated: (document, change) => updatedAtOnce(one, document, change) },
         recent: access.name === '' && !access.isPreview ? recent : undefined,

@@ -114,6 +114,7 @@ export function readersIn<C>(
     look: keys => source.entriesOf(keys, readDefaults, undefined),
     readAhead: refuse,
     lookAt: refuse,
+    dependOn: refuse,
     assertWritable: refuse,
     requireLevel: refuse,
     write: refuse,
@@ -372,7 +373,11 @@ function targetOf(
     // present ones.
     if (before.get(entry) === undefined) before.set(entry, owner)
   }
+  /** Notes the entries of the last write. That waits for the next one, which may never come. */
+  let noteLast: (() => void) | undefined
   const keep = (planned: PlannedWrite): string => {
+    noteLast?.()
+    noteLast = undefined
     const { ops, entriesFrom, additions } = planned
     const formerOwner = (i: number): Uint8Array | null =>
       'id' in planned ? (ops[i]!.type === 'put' ? null : planned.id) : planned.formerOwners[i - entriesFrom]!
@@ -388,10 +393,12 @@ function targetOf(
       return { op, isChange: known === undefined || !isSame(known, op.type === 'put' ? op.value : null) }
     })
     access.write(changes, additions)
-    for (let i = entriesFrom; i < ops.length; i++) {
-      const owner = formerOwner(i)
-      if (owner === null) added.push(ops[i]!.key)
-      else remember(ops[i]!.key, owner)
+    noteLast = () => {
+      for (let i = entriesFrom; i < ops.length; i++) {
+        const owner = formerOwner(i)
+        if (owner === null) added.push(ops[i]!.key)
+        else remember(ops[i]!.key, owner)
+      }
     }
     return noVersion
   }

@@ -21,6 +21,7 @@ type Local =
   | 'find'
   | 'peek'
   | 'peekPage'
+  | 'nextTurn'
   | 'statusSnapshot'
   | 'timeline'
   | 'epochs'

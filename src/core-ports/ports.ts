@@ -407,6 +407,8 @@ interface Peeks {
   peek(key: Uint8Array): PackedEntries | undefined
   /** Like `peek`, for the first page of a scan. Without it, no page can be read in this way. */
   peekPage?(range: PeekedRange): Omit<CorePage, 'snapshot'> | undefined
+  /** Resolves in a later task, and never rejects. Only where the core runs in another thread. */
+  nextTurn?(): Promise<void>
 }
 
 /** What live results have to know about their source. */

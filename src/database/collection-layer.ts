@@ -9,6 +9,7 @@ import type { ByteRange } from '../base/bytes.ts'
 import type { PackedEntries } from '../core-ports/entries.ts'
 import type { Data } from '../core-ports/ports.ts'
 import type { Addition } from '../raft-group/additions/addition.ts'
+import type { WriteCheck } from '../raft-group/state-machine/command.ts'
 import type { LiveCall, LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 import type { RequireLevel } from './require-level.ts'
@@ -201,6 +202,8 @@ export interface TransactionAccess {
   readonly defaults?: { readonly defaults: TransactionDefaults; readonly space: string }
   /** Reads without a lock. The commit checks at every isolation level that nothing has changed. */
   look(keys: readonly Uint8Array[], ahead?: ReadAhead): PackedEntries | Promise<PackedEntries>
+  /** As `look`, for a key whose version `source` has shown. Only if `readsOneState`. */
+  dependOn(check: WriteCheck): void
   /** Fetches keys for later calls of `look`. The commit checks only those that are looked at. */
   readAhead(keys: readonly Uint8Array[]): Promise<ReadAhead>
   /** Reads the first keys of a range. The commit checks at every level that it is unchanged. */

@@ -1,6 +1,6 @@
 /**
- * Waits out a host's rate limits, for calls that take many requests. An app cannot tell how many,
- * so it cannot stay below the limits by itself.
+ * Paces long calls. They wait out a host's rate limits, because an app cannot tell how many
+ * requests a call takes. And they let the page run between the parts of their own work.
  */
 import type { AbortSignalLike } from '../api/types.ts'
 import { detailsOf } from '../base/error-details.ts'
@@ -15,6 +15,20 @@ export interface Patience {
   /** For each step. */
   readonly options: CoreReadOptions
   readonly signal: AbortSignalLike | undefined
+}
+
+const sliceMs = 12
+const stepsUnmeasured = 32
+
+/** Returns a function for each step of a long loop, which awaits its result if there is one. */
+export function sliced(core: Pick<Data, 'clock' | 'nextTurn'>): () => Promise<void> | undefined {
+  let steps = 0
+  let beganMs = core.clock.now()
+  const begin = (): void => {
+    beganMs = core.clock.now()
+  }
+  return () =>
+    ++steps % stepsUnmeasured > 0 || core.clock.now() - beganMs < sliceMs ? undefined : core.nextTurn?.().then(begin)
 }
 
 /** By default, a guest gains ten requests in this time, which is enough for a batch. */

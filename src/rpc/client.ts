@@ -26,6 +26,7 @@ import { buffersOf } from '../core-ports/pack.ts'
 import type {
   Core,
   CorePage,
+  CoreReadOptions,
   CoreWatch,
   Cursor,
   Data,
@@ -154,6 +155,8 @@ export interface Remote {
   peeker(): Peek | undefined
 }
 
+const noRead: CoreReadOptions = { consistency: 'local', maxStalenessMs: 0, timeoutMs: 100, isOfStore: true }
+
 export function coreOver(remote: Remote): Core {
   const { clock, feed } = remote
   const spaceOf = (name: SpaceName): SpaceCore => ({
@@ -162,6 +165,10 @@ export function coreOver(remote: Remote): Core {
     context: {},
     isPeer: true,
     clock,
+    async nextTurn() {
+      // An answer is a task. So is a timer, but a hidden tab may delay that for a minute.
+      await (async () => remote.call(undefined, 'getMany', [[], noRead]))().catch(() => {})
+    },
     statusSnapshot: () => feed.statusSnapshot,
     timeline: () => feed.statusSnapshot.timeline ?? feed.statusSnapshot.cluster.clusterId,
     peek(key) {

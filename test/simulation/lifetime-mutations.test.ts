@@ -30,7 +30,7 @@ const breaches: readonly Breach[] = [
     likely: 'cards-of-three-users.json',
     needs: ['cards'],
     file: 'src/collections/write/by-query/query-write.ts',
-    edits: [['found.push(match.document[definition.key])', 'found[0] = match.document[definition.key]']],
+    edits: [['found.push(document[definition.key])', 'found[0] = document[definition.key]']],
   },
   {
     promise: 'Screen',

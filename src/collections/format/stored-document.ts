@@ -11,7 +11,10 @@ import type { StoredCollection } from './catalog.ts'
 import type { Fields } from './layout.ts'
 
 /** Where an entry's value is. */
-export type StoredBytes = Pick<EntryReader, 'bytes' | 'valueFrom' | 'valueTo'>
+export interface StoredBytes extends Pick<EntryReader, 'bytes' | 'valueFrom' | 'valueTo'> {
+  /** What they decode to, if that is known. The app must never get this object. */
+  readonly fields?: Fields
+}
 
 type Declared = Pick<StoredCollection, 'name' | 'version'>
 
@@ -35,6 +38,7 @@ export const schemaVersionOf = (stored: StoredBytes): number => headIn(stored).v
  * @throws CORRUPT
  */
 export function storedFields(stored: StoredBytes, name: string): Fields {
+  if (stored.fields !== undefined) return stored.fields
   const decoded = decodeValue(stored.bytes, headIn(stored).from, stored.valueTo)
   if (decoded.ok) return decoded.value as Fields
   const { code, message } = decoded.error

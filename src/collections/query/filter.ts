@@ -26,8 +26,10 @@ export interface Match extends ReadDocument {
 /**
  * Returns whether the caller wants more. Stages are no generators, whose promises for each document
  * would cost as much as decoding it.
+ * @param row Stands at the document during the call. A stage that keeps matches leaves it out, and
+ *   so does one that has shown the document to the app, which may have changed the object.
  */
-export type Visit = (match: Match) => boolean
+export type Visit = (match: Match, row?: EntryReader) => boolean
 
 /** @throws VALIDATION if it cannot be migrated. */
 export function documentIn({ document, failure }: Match): Fields {
@@ -73,10 +75,10 @@ export class Filter {
       const document = decode(rows, definition)
       if (document instanceof Promise) return this.takeMigrated(document, batch, visit, i)
       if (isInOrder && !plan.hasSeveral(document)) {
-        if (plan.accepts(document) && !visit({ document, failure: undefined, place: undefined })) return false
+        if (plan.accepts(document) && !visit({ document, failure: undefined, place: undefined }, rows)) return false
       } else if (!mayRepeat || this.isNew(rows)) {
         const match = this.withPlace({ document }, rows, entries?.[i]?.place)
-        if (match !== undefined && !visit(match)) return false
+        if (match !== undefined && !visit(match, rows)) return false
       }
     }
     return true

@@ -74,8 +74,8 @@ async function unite(
 ): Promise<void> {
   const seen = new IdSet()
   let wantsMore = true
-  const once: Visit = match => {
-    wantsMore &&= !seen.add(encodeId(match.document[key], key)) || visit(match)
+  const once: Visit = (match, row) => {
+    wantsMore &&= !seen.add(encodeId(match.document[key], key)) || visit(match, row)
     return wantsMore
   }
   // A transaction takes its locks in one order. No read may outlast the query.
@@ -153,9 +153,9 @@ async function selectById(state: State, definition: Definition, plan: QueryPlan,
   const ids = new Set<string>()
   const { key } = definition
   let scanned: string | undefined
-  const visitScanned: Visit = match => {
+  const visitScanned: Visit = (match, row) => {
     scanned = keyText(encodeId(match.document[key], key))
-    return visit(match)
+    return visit(match, row)
   }
   for (let turn = 1; scan.ranges.length > 0; turn++) {
     if (turn % scanEveryTurns === 0 || ids.size > roundPlaces.max) {

@@ -35,6 +35,7 @@ export async function* batchesIn(
   wanted: number,
 ): AsyncGenerator<Batch, void, undefined> {
   const paging = { ...pagingOf(plan, wanted), ahead: state.readsAhead ? wanted : 0 }
+  if (state.takesAll) paging.size = documentsAhead
   if (plan.source === 'collection') {
     for await (const { page } of pagesIn(state, rowsOf(plan.collection.number), { reverse: false, size: pageEntries }))
       yield { rows: page }

@@ -29,6 +29,8 @@ export interface State extends EntrySource {
   readonly counts?: boolean
   /** Reads have no effect and no budget, so a page may be asked for before it is needed. */
   readonly readsAhead?: boolean
+  /** The caller takes every match, so large pages save messages and waste nothing. */
+  readonly takesAll?: boolean
   /** Undefined where the blank entries of an index have to be among the reads. */
   readonly remembered?: Remembered | undefined
   /** Default: `documentOf`. */

@@ -33,6 +33,8 @@ export interface Definition {
   readonly beside?: (name: string) => Definition | undefined
   /** A host limits the requests of its queries. */
   readonly isOfGuest?: boolean
+  /** Paces a write of many documents. See `sliced`. */
+  readonly sliced?: () => () => Promise<void> | undefined
   /** Only in previews. */
   readonly hasLoaded?: Data['hasLoaded']
   /**

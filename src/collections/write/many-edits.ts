@@ -7,6 +7,7 @@ import { tooMany } from '../../database/reader.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
+import type { StoredDocument } from './change.ts'
 import { type Edit, insertOf, putOf } from './edits.ts'
 
 export interface ManyEdits {
@@ -14,6 +15,8 @@ export interface ManyEdits {
   /** For a write by query: the ids by which errors name the documents. */
   readonly named?: readonly unknown[]
   readonly edits: readonly Edit[]
+  /** For a write by query: the documents that it has read already, by position. */
+  readonly stored?: readonly (StoredDocument | undefined)[] | undefined
   /** Their encoded ids, as text. */
   readonly ids: ReadonlySet<string>
   /** As `Edit.mayDiffer`, for any of them. */

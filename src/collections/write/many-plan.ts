@@ -105,24 +105,28 @@ export class ManyPlan {
   }
 
   /**
-   * Whether a new document needs no more than its row, its entries, and the check that it is
-   * absent. `add` must have taken a document before, whose plan checks the catalog.
+   * Whether a new or deleted document needs no more than its row, its entries, and the check of its
+   * version. `add` must have taken a document before, whose plan checks the catalog.
    */
-  takesNew({ indexes, declaredTotals }: Definition): boolean {
+  isPlain({ indexes, declaredTotals }: Definition): boolean {
     const { collection } = this.first!
     if (this.repeatsIds || collection.totals !== undefined || declaredTotals !== undefined) return false
+    // In an index that is being built, a document may have no entry to delete.
+    if (this.kind === 'deleteMany' && collection.indexes.some(({ state }) => state === 'building')) return false
     return [...indexes, ...collection.indexes].every(({ unique, to }) => !unique && to === undefined)
   }
 
   /**
-   * As `add`, without a plan for the document. Only if `takesNew`.
-   * @param value The encoded document.
+   * As `add`, without a plan for the document. Only if `isPlain`.
+   * @param document The new one, or the deleted one as it is stored.
+   * @param value The encoded document. Undefined: it is deleted.
    * @throws TOO_LARGE
    */
-  addNew(id: Uint8Array, document: Fields, value: Uint8Array): void {
+  addPlain(id: Uint8Array, document: Fields, value: Uint8Array | undefined, at = absent): void {
     const { number, indexes } = this.first!.collection
-    const row: CoreOp = { type: 'put', key: keyIn(number, id), value }
-    this.checks.push({ key: row.key, at: absent })
+    const key = keyIn(number, id)
+    const row: CoreOp = value ? { type: 'put', key, value } : { type: 'delete', key }
+    this.checks.push({ key, at })
     this.others.push(row)
     this.rows.push(row)
     this.bytes += bytesOf(row)
@@ -130,9 +134,9 @@ export class ManyPlan {
       if (indexes[i]!.state === 'failed') continue
       const keys = entryKeys(indexes[i]!, document, id)
       for (let k = 0; k < keys.length; k++) {
-        const entry: CoreOp = { type: 'put', key: keys[k]!, value: id }
+        const entry: CoreOp = value ? { type: 'put', key: keys[k]!, value: id } : { type: 'delete', key: keys[k]! }
         this.entries.push(entry)
-        this.formerOwners.push(null)
+        this.formerOwners.push(value ? null : id)
         this.bytes += bytesOf(entry)
       }
     }

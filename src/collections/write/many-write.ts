@@ -17,7 +17,7 @@ import { versionOf } from '../../raft-group/versioned.ts'
 import { collectionIn, type StoredIndex } from '../format/catalog.ts'
 import { type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
 import { entryKeys, type Fields, keyIn } from '../format/layout.ts'
-import { encodeDocument } from '../format/stored-document.ts'
+import { encodeDocument, storedFields } from '../format/stored-document.ts'
 import { documentOf } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
@@ -74,12 +74,15 @@ export class ManyWrite {
   private readonly definition: Definition
   private readonly many: ManyEdits
   private readonly call: ManyCall
+  /** Called for each document. The page gets a turn while the result is awaited. */
+  private readonly step: (() => Promise<void> | undefined) | undefined
 
   constructor(target: WriteTarget, definition: Definition, many: ManyEdits, call = inTransaction) {
     this.target = target
     this.definition = definition
     this.many = many
     this.call = call
+    this.step = definition.sliced?.()
   }
 
   /** @throws The error of the first document that fails, and the errors of the target. */
@@ -141,7 +144,7 @@ export class ManyWrite {
     const writer = { look: (keys: readonly Uint8Array[]) => this.lookThrough(plan, keys), hasWaited: target.hasWaited }
     const documents: Fields[] = []
     let awaited: string | undefined
-    let takesNew: boolean | undefined
+    let isPlain: boolean | undefined
     const results = await this.resultsOf(state)
     const givesUp = (owner: Uint8Array, { index, entry }: UniqueEntry): boolean => {
       const result = results?.get(owner)
@@ -150,21 +153,27 @@ export class ManyWrite {
     /** The checks of unbuilt indexes, by position. They need the rows of the whole result. */
     const deferred = new Map<number, () => Promise<void> | undefined>()
     for (const { id, kind, decide } of this.many.edits) {
-      let planned: Planned | Uint8Array
+      const pause = this.step?.()
+      if (pause !== undefined) await call.awaited(pause)
+      let planned: Planned | Uint8Array | undefined
+      let stored: StoredDocument | undefined
       try {
-        const key = collection && mayFind ? keyIn(collection.number, id) : undefined
-        const stored = key && documentIn(isInformed ? plan.get(key) : plan.own(key))
+        stored = this.many.stored?.[documents.length]
+        const key = collection && mayFind && stored === undefined ? keyIn(collection.number, id) : undefined
+        stored ??= key && documentIn(isInformed ? plan.get(key) : plan.own(key))
         // An earlier document with this id may have Blobs that were not read yet.
         const filling = stored && filled(stored.bytes)
         if (filling !== undefined) await call.awaited(filling)
-        const former = stored && (await formerOf(stored, definition, kind === 'put' || kind === 'delete'))
+        const reading = stored && formerOf(stored, definition, kind === 'put' || kind === 'delete')
+        const former = reading instanceof Promise ? await reading : reading
         const deciding = decide(former, stored)
         const document = (deciding instanceof Promise ? await call.awaited(deciding) : deciding)!
         if (kind !== 'delete') {
           assertIndexable(definition, document, id)
           assertCountable(definition, document)
         }
-        if (takesNew && stored === undefined && kind !== 'delete') planned = encodeDocument(document, definition)
+        if (isPlain && (stored === undefined) !== (kind === 'delete'))
+          planned = document && encodeDocument(document, definition)
         else {
           const seen = { known: plan.known, stored, entries: plan, givesUp }
           const change = planChange(definition, seen, id, document, isInformed, target.totals)
@@ -180,11 +189,12 @@ export class ManyWrite {
       } catch (error) {
         throw atPosition(error, documents.length, this.many.named)
       }
-      if (ArrayBuffer.isView(planned)) plan.addNew(id, documents.at(-1)!, planned)
+      if (planned === undefined) plan.addPlain(id, storedFields(stored!, definition.name), undefined, stored!.at)
+      else if (ArrayBuffer.isView(planned)) plan.addPlain(id, documents.at(-1)!, planned)
       else {
         plan.add(planned)
         collection = planned.collection
-        takesNew ??= plan.takesNew(definition)
+        isPlain ??= plan.isPlain(definition)
       }
     }
     for (const [position, check] of deferred)
@@ -201,7 +211,8 @@ export class ManyWrite {
     const results = new KeyMap<Fields>()
     try {
       for (const { id, kind, decide } of many.edits) {
-        const stored = documentIn(rows.get(keyIn(collection.number, id)))
+        await this.step?.()
+        const stored = many.stored?.[results.size] ?? documentIn(rows.get(keyIn(collection.number, id)))
         results.set(id, (await decide(stored && (await formerOf(stored, definition, kind === 'put')), stored))!)
       }
     } catch (error) {
@@ -252,10 +263,10 @@ export class ManyWrite {
       const isNeeded = ({ unique, to }: StoredIndex): boolean =>
         unique ? attempt === 'informed' : many.kind === 'insertMany' && to !== definition.name
       const indexes = needsLoading(collection) ? [] : collection.indexes.filter(isNeeded)
-      for (const edit of many.edits) {
-        if (attempt === 'informed') keys.push(keyIn(collection.number, edit.id))
+      many.edits.forEach((edit, i) => {
+        if (attempt === 'informed' && many.stored?.[i] === undefined) keys.push(keyIn(collection.number, edit.id))
         entriesToRead(catalog!, indexes, edit, keys)
-      }
+      })
     } else if (catalog !== undefined && !definition.isOfGuest) keys.push(importRow)
     const distinct = new KeyMap<Uint8Array>()
     for (const key of keys) distinct.set(key, key)

@@ -356,17 +356,9 @@ function merged(plans: readonly Planned[], sendsAll: boolean): Planned {
 }
 
 /** @param isReplaced Nothing is lost with a document that cannot be migrated. */
-export async function formerOf(
-  stored: StoredBytes,
-  definition: Definition,
-  isReplaced: boolean,
-): Promise<Fields | undefined> {
-  try {
-    return await documentOf(stored, definition)
-  } catch (error) {
-    if (isReplaced && isOutdated(stored, definition)) return undefined
-    throw error
-  }
+export function formerOf(stored: StoredBytes, definition: Definition, isReplaced: boolean): Soon<Fields | undefined> {
+  if (!isReplaced || !isOutdated(stored, definition)) return documentOf(stored, definition)
+  return (async () => documentOf(stored, definition))().catch(() => undefined)
 }
 
 /** Such a document keeps totals incomplete, so its removal cannot wait for them. */

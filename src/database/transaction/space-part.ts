@@ -84,6 +84,7 @@ export abstract class TransactionPart extends ReadableSource {
       readsOneState: this.options.isolation !== 'read-committed',
       defaults: { defaults: whole.defaults, space: ref.name },
       look: (keys, ahead) => reads.entriesOf(keys, readDefaults, true, ahead),
+      dependOn: check => reads.dependOn(check),
       readAhead: keys => reads.readAhead(keys, readDefaults),
       lookAt: async (from, to, limit) => {
         const request = { ...readDefaults, from, to, limit, reverse: false, keysOnly: true, continuation: undefined }

@@ -23,6 +23,7 @@ import type {
   CoreSnapshot,
   Data,
 } from '../../core-ports/ports.ts'
+import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import type { AttemptOptions } from './attempt.ts'
 import { type InnerChange, outdatedReads } from './inner-writes.ts'
@@ -155,6 +156,11 @@ export class TransactionReads {
     if (!this.writes.hasBlobs) return this.underWay(this.getBytes(keys, options, locked, ahead))
     const own = keys.map(key => this.writes.get(key))
     return withOwnBlobs(own, () => this.underWay(this.getBytes(keys, options, locked, ahead)))
+  }
+
+  /** Records a version that an earlier read has shown, as if that had locked the key. */
+  dependOn({ key, at }: WriteCheck): void {
+    if (this.isTracked && this.writes.get(key) === undefined) this.seen.key(key, at, true)
   }
 
   /** Reads its state, without its own writes. The commit does not depend on what is found. */

@@ -32,13 +32,16 @@ const batches = { atomic: false }
 async function filled(count: number) {
   const core = await openLoneCore()
   onTestFinished(() => core.close())
-  const seen = { reads: 0, onRead: (): void => {} }
+  const seen = { reads: 0, keys: [] as number[], onRead: (): void => {} }
   const noted = <T>(read: () => T): T => {
     seen.reads++
     seen.onRead()
     return read()
   }
-  const getMany: Core['getMany'] = (keys, options) => noted(() => core.getMany(keys, options))
+  const getMany: Core['getMany'] = (keys, options) => {
+    seen.keys.push(keys.length)
+    return noted(() => core.getMany(keys, options))
+  }
   const scan: Core['scan'] = request => noted(() => core.scan(request))
   const over: Core = Object.create(core, { getMany: { value: getMany }, scan: { value: scan } })
   const open = <C extends CollectionDefinitions>(definitions: C) =>
@@ -175,6 +178,51 @@ it('needs no read for each document', async () => {
   seen.reads = 0
   expect(await items.deleteMany({ index: 'byRank', gte: 0 })).toEqual({ count: 1000 })
   expect(seen.reads).toBeLessThan(20)
+})
+
+const texts = collection({
+  schema: z.object({ id: z.number(), rank: z.number(), text: z.string().optional() }),
+  key: 'id',
+  indexes: { byRank: ['rank'] },
+})
+
+it.each(['serializable', 'snapshot'] as const)('reads each document once, at the level %s', async isolation => {
+  const { seen, open } = await filled(0)
+  const db = open({ texts })
+  await db.collections.texts.insertMany(upTo(900).map(id => ({ id, rank: id })))
+  seen.keys = []
+  await db.collections.texts.deleteMany({ where: { rank: { lt: 600 } } })
+  expect(seen.keys).toEqual([1, 600, 1])
+  let attempts = 0
+  const raise = async (tx: Pick<typeof db, 'collections'>) => {
+    await tx.collections.texts.updateMany({}, { rank: increment(1000) })
+    if (attempts++ === 0) await db.collections.texts.update(700, { rank: 0 })
+  }
+  await db.transaction(tx => raise(tx as never), { isolation })
+  expect(attempts).toBe(2)
+  expect(await db.collections.texts.find({ index: 'byRank', lt: 1600 })).toEqual([{ id: 700, rank: 1000 }])
+  expect(await db.collections.texts.count({ index: 'byRank' })).toBe(300)
+})
+
+it.each([true, false])('hands on no document that a filter has changed (atomic: %s)', async atomic => {
+  const list = (await filled(0)).open({ texts }).collections.texts
+  await list.insertMany(upTo(6).map(id => ({ id, rank: id })))
+  const filter = (document: { id: number }) => Object.assign(document, { rank: -1 }).id > 1
+  await list.updateMany({ filter }, { rank: increment(10) }, { atomic })
+  await list.deleteMany({ index: 'byRank', lt: 14, filter }, { atomic })
+  expect((await list.find({ index: 'byRank' })).map(({ rank }) => rank)).toEqual([0, 1, 14, 15])
+  expect(await list.count({ index: 'byRank' })).toBe(4)
+})
+
+it('retains a bounded part of its selection, and reads the rest again', async () => {
+  const { seen, open } = await filled(0)
+  const list = open({ texts }).collections.texts
+  await list.insertMany(upTo(120).map(id => ({ id, rank: id, text: 'x'.repeat(100_000) })))
+  seen.keys = []
+  expect(await list.deleteMany({})).toEqual({ count: 120 })
+  expect(seen.keys.at(-1)).toBeGreaterThan(30)
+  expect(seen.keys.at(-1)).toBeLessThan(60)
+  expect(await list.count({ index: 'byRank' })).toBe(0)
 })
 
 it('deletes documents that refer to each other, unless one that stays refers to them', async () => {

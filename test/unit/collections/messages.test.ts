@@ -82,6 +82,28 @@ it('a query that does not fit into one page still finds everything, in one state
   expect(core.statusSnapshot().status.snapshots.held).toBe(0)
 })
 
+it('a write of many documents gives the page a turn whenever it has worked for some time', async () => {
+  let [nowMs, worked] = [0, 0]
+  const slices: number[] = []
+  const nextTurn = async (): Promise<void> => {
+    slices.push(worked)
+    worked = 0
+  }
+  const clock = Object.create(core.clock, { now: { value: () => nowMs } })
+  const slow: Core = Object.create(core, { nextTurn: { value: nextTurn }, clock: { value: clock } })
+  const list = createDatabase(slow, undefined, { collections: collectionLayer({ notes }) }).collections.notes
+  await list.insertMany(Array.from({ length: 500 }, (_, id) => ({ id, at: id })))
+  expect(slices).toEqual([])
+  const raise = <T extends { at: number }>(note: T): T => {
+    nowMs += 0.25
+    worked++
+    return { ...note, at: note.at + 1000 }
+  }
+  expect(await list.updateMany({}, raise)).toEqual({ count: 500 })
+  expect(Math.max(worked, ...slices)).toBeLessThanOrEqual(64)
+  expect(await list.count({ index: 'at', gte: 1000 })).toBe(500)
+})
+
 it('documents are counted where they are, each once, however many there are', async () => {
   const schema = z.object({ id: z.number(), tags: z.array(z.string()) })
   const tagged = collection({ schema, key: 'id', indexes: { tags: ['tags'] } })

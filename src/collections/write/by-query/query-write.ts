@@ -1,5 +1,5 @@
 /**
- * `updateMany` and `deleteMany`: select ids, and then write their documents in a transaction.
+ * `updateMany` and `deleteMany`: select documents, and then write them in a transaction.
  *
  * K30 A write by query changes a document once, and only if it meets the conditions at the commit.
  */
@@ -22,9 +22,11 @@ import { type State, stateFor } from '../../query/state.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import { takenChange } from '../../schema/operators.ts'
 import { deleteOf, type Edit, updateOf } from '../edits.ts'
+import type { ManyEdits } from '../many-edits.ts'
 import { ManyWrite } from '../many-write.ts'
 import { assertNoneReferred } from '../references.ts'
 import type { WriteTarget } from '../write.ts'
+import { KeptRows } from './kept-rows.ts'
 import { Selected } from './selected.ts'
 import { doubtedIn, ignoresFields, lacksField, strictQuery } from './strict-query.ts'
 
@@ -65,29 +67,37 @@ export function queryWriteOf(
 
 const passes = ({ filter }: QueryPlan, match: Match): boolean => !filter || Boolean(filter(documentIn(match)))
 
-/** @param most It stops at so many. With no limit at all, the order is that of the source. */
+/**
+ * @param most It stops at so many. With no limit at all, the order is that of the source.
+ */
 export async function selectedIn(
   given: State,
   definition: Definition,
   { kind, query }: QueryWrite,
   most = Number.POSITIVE_INFINITY,
+  rows?: KeptRows,
 ): Promise<Selected> {
   const { key } = definition
   const { plan } = await planIn(given, definition, query)
-  const selected = new Selected(kind === 'deleteMany' ? plan?.collection : undefined)
+  const selected = new Selected(plan?.collection, kind === 'deleteMany')
   if (plan === undefined || plan.limit === 0) return selected
-  const state = await stateFor(given, plan)
+  const takesAll = rows !== undefined && !definition.isOfGuest && !Number.isFinite(plan.limit)
+  const state = await stateFor({ ...given, takesAll }, plan)
   const limit = Math.min(plan.limit, plan.offset + most)
   let matches = 0
   let doubted = doubtedIn(definition, query)
   const takesUnmigrated = kind === 'deleteMany' && ignoresFields(definition, query)
-  const add: Visit = match => {
+  const add: Visit = (match, row) => {
     const document = takesUnmigrated || matches < plan.offset ? match.document : documentIn(match)
     if (doubted.length > 0) doubted = doubted.filter(field => !Object.hasOwn(document, field))
-    if (matches++ >= plan.offset) selected.add(encodeId(document[key], key), document)
+    if (matches++ >= plan.offset) {
+      const id = encodeId(document[key], key)
+      selected.add(id, document)
+      if (row !== undefined) rows?.keep(id, row, document, definition)
+    }
     return matches < limit
   }
-  const filtered: Visit = match => !passes(plan, match) || add(match)
+  const filtered: Visit = plan.filter === undefined ? add : match => !passes(plan, match) || add(match)
   // Without a function, the app cannot tell in which order all matches are deleted.
   const orderedUpTo = kind === 'deleteMany' && plan.filter === undefined ? plan.limit : limit
   if (!Number.isFinite(orderedUpTo) && plan.offset === 0) await select(state, definition, plan, limit, filtered)
@@ -109,6 +119,7 @@ export interface Writing {
  * The ids of the documents to write, in that order.
  * @param earlier As `ids` of `QueryWriter`.
  * @param look Reads these documents so that the commit checks them.
+ * @param rows Gets the documents. Those that it has from the selection skip `look`.
  */
 export async function matchesIn(
   state: State,
@@ -116,20 +127,34 @@ export async function matchesIn(
   write: QueryWrite,
   earlier: readonly Uint8Array[] | undefined,
   look: (keys: readonly Uint8Array[]) => Promise<PackedEntries>,
+  rows?: KeptRows,
 ): Promise<readonly unknown[]> {
   const { kind, query } = write
-  const ids = earlier ?? [...(await selectedIn(state, definition, write, batchOpsMax)).groups()].flat()
+  const isSameState = earlier === undefined && state.isOne
+  const selected = earlier
+    ? undefined
+    : await selectedIn(state, definition, write, batchOpsMax, isSameState ? rows : undefined)
+  const ids = earlier ?? [...selected!.groups()].flat()
   if (ids.length >= batchOpsMax) throw new HarmonyError('TOO_LARGE', `${kind} selects ${batchOpsMax} documents or more`)
-  const collection = ids.length === 0 ? undefined : (await planIn(state, definition, {})).plan?.collection
+  if (ids.length === 0) return []
+  const collection = isSameState ? selected!.collection : (await planIn(state, definition, {})).plan?.collection
   if (collection === undefined) return []
   // It only tests documents, so an index would gain nothing.
   const plan = new QueryPlan(definition, collection, query, { avoids: () => true })
   const filter = new Filter(definition, plan, undefined)
-  const isSameState = earlier === undefined && state.isOne
+  const known = ids.map(id => rows?.get(id)?.fields)
+  const unread = ids.filter((_, i) => known[i] === undefined).map(id => keyIn(collection.number, id))
+  const row = new EntryReader(await look(unread))
   const found: unknown[] = []
-  for (const row = new EntryReader(await look(ids.map(id => keyIn(collection.number, id)))); row.next(); ) {
-    const match = row.present ? await filter.placed(row) : undefined
-    if (match !== undefined && (isSameState || passes(plan, match))) found.push(match.document[definition.key])
+  for (let i = 0; i < ids.length; i++) {
+    let document = known[i]
+    if (document === undefined) {
+      const match = row.next() && row.present ? await filter.placed(row) : undefined
+      if (match === undefined || !(isSameState || passes(plan, match))) continue
+      document = match.document
+      if (isSameState || plan.filter === undefined) rows?.keep(ids[i]!, row, document, definition)
+    }
+    found.push(document[definition.key])
   }
   return found
 }
@@ -144,11 +169,13 @@ export async function writeByQuery(
   const { kind, change } = write
   const written = { count: 0, keys: 0, bytes: 0 }
   let ahead: ReadAhead | undefined
-  const found = await matchesIn(state, definition, write, earlier, async keys => {
+  const rows = new KeptRows()
+  const look = async (keys: readonly Uint8Array[]) => {
     ahead = await access.readAhead([catalogKey, ...keys])
     written.bytes = ahead.bytes.length
     return access.look(keys, ahead)
-  })
+  }
+  const found = await matchesIn(state, definition, write, earlier, look, rows)
   if (found.length === 0) return written
   const measured: WriteTarget = {
     ...target,
@@ -158,13 +185,21 @@ export async function writeByQuery(
       const bytes = ops.reduce((sum, op) => sum + (op.type === 'put' ? op.value.length : 0), 0)
       written.keys = Math.max(ops.length + additions.length, checks.length)
       written.bytes = Math.max(written.bytes, bytes)
+      // The selection has read the documents as the app would, which not every level checks.
+      if (rows.size > 0) for (const check of checks) access.dependOn(check)
       return target.write(planned, ranges)
     },
   }
   const edits = found.map(id =>
     kind === 'deleteMany' ? deleteOf(definition, id) : updateOf(definition, id, change, access.defaults),
   )
-  await writeAll({ access, target: measured, definition }, kind, found, edits)
+  await writeAll(
+    { access, target: measured, definition },
+    kind,
+    found,
+    edits,
+    edits.map(({ id }) => rows.get(id)),
+  )
   return { ...written, count: found.length }
 }
 
@@ -174,6 +209,7 @@ export async function writeAll(
   kind: QueryWrite['kind'],
   named: readonly unknown[],
   edits: readonly Edit[],
+  stored?: ManyEdits['stored'],
 ): Promise<void> {
   const ids = new Set(edits.map(({ id }) => keyText(id)))
   const { catalogs } = target
@@ -183,5 +219,5 @@ export async function writeAll(
     row.next()
     await assertNoneReferred(access, definition, catalogs.take(row).catalog, ids)
   }
-  await new ManyWrite(target, definition, { kind, edits, ids, named, mayDiffer: false }).run()
+  await new ManyWrite(target, definition, { kind, edits, ids, named, stored, mayDiffer: false }).run()
 }

@@ -8,6 +8,8 @@ import { IdSet } from '../../query/id-set.ts'
 export type Group = readonly Uint8Array[]
 
 export class Selected {
+  /** Undefined if there is none. */
+  readonly collection: StoredCollection | undefined
   private readonly ids = new IdSet()
   private readonly selfReferences: readonly StoredIndex[]
   private readonly targets = new IdSet()
@@ -15,9 +17,9 @@ export class Selected {
   private readonly edges: number[] = []
   private readonly starts = [0]
 
-  /** @param deletedFrom Given if the documents are to be deleted. */
-  constructor(deletedFrom?: StoredCollection) {
-    this.selfReferences = deletedFrom?.indexes.filter(({ to }) => to === deletedFrom.name) ?? []
+  constructor(collection: StoredCollection | undefined, deletes: boolean) {
+    this.collection = collection
+    this.selfReferences = collection?.indexes.filter(({ to }) => deletes && to === collection.name) ?? []
   }
 
   get size(): number {
