@@ -22,6 +22,7 @@ const embedded = 'harmonydb,harmonydb-pessimistic,lmdb,better-sqlite3'
 const runs: Readonly<Record<string, Run>> = {
   'app-chromium': { suite: 'app', flags: { browser: 'chromium' }, minutes: 5 },
   documents: { suite: 'documents', flags: {}, minutes: 1 },
+  start: { suite: 'start', flags: {}, minutes: 8 },
   storage: { suite: 'storage', flags: { rounds: '5' }, minutes: 8 },
   scale: { suite: 'storage', flags: { scale: true }, minutes: 10 },
   'app-firefox': { suite: 'app', flags: { browser: 'firefox' }, minutes: 7 },

@@ -2,14 +2,11 @@
  * The suite `app`: what a web app does with documents, from the page's thread. Engines take turns,
  * and each turn has a new browser with an empty profile on disk.
  */
-import { mkdirSync } from 'node:fs'
-import { Browser } from '../engines/driver/browser.ts'
-import type { Engine } from '../engines/driver/engine.ts'
-import { absence, executableOf } from '../engines/driver/installed.ts'
+import { inNewBrowser, installedBrowsers } from './app/browsers.ts'
 import { bundleApp } from './app/bundles.ts'
 import { type Gzipped, gzipped } from './app/site.ts'
-import { type Turn, takeTurn, visitCaseNames } from './app/turn.ts'
 import { draftCaseNames, workCaseNames } from './app/work.ts'
+import { takeTurn, visitCaseNames } from './app/turn.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 
@@ -21,15 +18,9 @@ export const appEngineNames: readonly string[] = [
   'dexie',
   'sqlite-wasm',
 ]
-export const appBrowserNames: readonly Engine[] = ['chromium', 'firefox']
 
 /** The VFS opfs-sahpool keeps its files open, so a second tab cannot open them. */
 const isImpossible = (name: string, engine: string): boolean => name === 'second-tab' && engine === 'sqlite-wasm'
-
-const turnMsMax = 30 * 60_000
-
-let running: Browser | undefined
-export const endApp = (): void => void running?.kill()
 
 export async function reportApp(options: SuiteOptions, sizes: readonly number[]): Promise<Report> {
   const { progress, rounds } = options
@@ -43,13 +34,7 @@ export async function reportApp(options: SuiteOptions, sizes: readonly number[])
       if (options.isChosen || engine.startsWith('harmonydb')) failures++
     }
   }
-  const browsers = appBrowserNames.filter(browser => {
-    if (options.browsers?.includes(browser) === false) return false
-    if (executableOf(browser) !== undefined) return true
-    progress(`skipping ${browser}: ${absence[browser]}`)
-    if (options.browsers !== undefined) failures++
-    return false
-  })
+  const browsers = installedBrowsers(options, () => failures++)
   const engines = [...sites.keys()]
   const lines: object[] = []
   const tables: string[] = []
@@ -68,7 +53,7 @@ export async function reportApp(options: SuiteOptions, sizes: readonly number[])
             progress(`  ${engine} ${name}: ${shownMs(ms)}`)
           }
           const turn = { options: { ...options, records }, engine, files: sites.get(engine)!, cases, onTime }
-          await inNewBrowser(browser, turn).catch(error => {
+          await inNewBrowser(browser, options, started => takeTurn({ ...turn, browser: started })).catch(error => {
             failures++
             progress(`${engine} failed: ${error instanceof Error ? error.message : error}`)
           })
@@ -82,23 +67,4 @@ export async function reportApp(options: SuiteOptions, sizes: readonly number[])
     }
   }
   return { lines, text: tables.join('\n\n'), failures }
-}
-
-async function inNewBrowser(kind: Engine, turn: Omit<Turn, 'browser'>): Promise<void> {
-  const { dir, progress } = turn.options
-  mkdirSync(dir, { recursive: true })
-  const browser = await Browser.create(kind, dir)
-  running = browser
-  // The call that hangs fails when the browser has ended.
-  const timer = setTimeout(endApp, turnMsMax)
-  try {
-    await takeTurn({ ...turn, browser })
-  } catch (error) {
-    for (const tab of browser.tabs) for (const line of tab.printed) progress(`  in the page: ${line}`)
-    throw error
-  } finally {
-    clearTimeout(timer)
-    await browser.dispose()
-    running = undefined
-  }
 }

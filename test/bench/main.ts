@@ -6,7 +6,8 @@ import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { runAll, runList, runNames } from './all.ts'
-import { appBrowserNames, appCaseNames, appEngineNames, endApp, reportApp } from './app.ts'
+import { browserNames, endTurn } from './app/browsers.ts'
+import { appCaseNames, appEngineNames, reportApp } from './app.ts'
 import { documentCaseNames, documentEngineNames, endDocuments, reportDocuments } from './documents.ts'
 import { endEndurance, enduranceCaseNames, enduranceEngineNames, runEndurance } from './endurance.ts'
 import { endGuests, guestCaseNames, guestEngineNames, runGuests } from './guests.ts'
@@ -16,6 +17,8 @@ import { endReplication, replicationEngineNames, runReplication } from './replic
 import { replicationCaseNames } from './replication-cases.ts'
 import { table } from './report.ts'
 import { reportScale, scaleRecords } from './scale.ts'
+import { startEngineNames } from './start/apps.ts'
+import { reportStart, startCaseNames } from './start.ts'
 import { endRunning, runStorage } from './storage.ts'
 import { browserCaseNames, browserEngineNames, endBrowser, runStorageBrowser } from './storage-browser.ts'
 import { caseNames } from './storage-cases.ts'
@@ -88,7 +91,18 @@ const suites: Readonly<Record<string, Suite>> = {
     modulePath: 'dist/browser/index.js',
     takesOther: true,
     report: reportApp,
-    end: endApp,
+    end: endTurn,
+  },
+  start: {
+    caseNames: startCaseNames,
+    engineNames: startEngineNames,
+    records: 5_000,
+    seconds: 0.5,
+    rounds: 5,
+    modulePath: 'dist/browser/index.js',
+    takesOther: true,
+    report: reportStart,
+    end: endTurn,
   },
   documents: {
     caseNames: documentCaseNames,
@@ -209,6 +223,7 @@ const help = `npm run bench -- SUITE [options]
   storage-browser   the same in Chromium, each store with its own on-disk profile
   app               a web app with documents in Chromium and Firefox: HarmonyDB, Dexie, sqlite-wasm
   documents         the same documents in Node: HarmonyDB and better-sqlite3
+  start             until the first rows of a small app that Vite has built, and what it loads
   transactions      transactions of HarmonyDB, optimistic and with locks, and of other stores
   threads           HarmonyDB's tree in memory, used by one thread and by several (needs no build)
   replication       three nodes of HarmonyDB over WebRTC, and three of etcd: reads, writes, failover
@@ -236,14 +251,15 @@ All but threads and guests measure the build in dist/ through its public interfa
   --case NAME       run only this case; repeatable, or --cases NAME,NAME
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
   --rounds N        number of rounds, over which medians are taken (default: 3;
-                    app and documents 5; traffic, endurance and --scale 1)
+                    app, documents and start 5; traffic, endurance and --scale 1)
   --seconds N       time for each case in a round, after a quarter of it to warm up. Default:
                     ${defaults('seconds')}
   --dir DIR         directory for the data (default: in node_modules/.cache);
                     on a RAM disk, durable writes cost nothing
   --module FILE     the build to measure (default: dist/node/index.js, dist/browser/index.js)
-  --other DIR       app, documents: the dist folder of another build, as the engine harmonydb-other
-  --browser NAME    app: only this browser (${appBrowserNames.join(', ')}); repeatable
+  --other DIR       app, documents, start: the dist folder of another build, as the engine
+                    harmonydb-other
+  --browser NAME    app, start: only this browser (${browserNames.join(', ')}); repeatable
   --help            show this help
 
 storage
@@ -279,6 +295,14 @@ documents
     better-sqlite3 needs npm ci --prefix test/bench/peers; else it is skipped.
   Cases: ${documentCaseNames.join(', ')}
     Each has a fixed number of calls, so --seconds has no effect. Lines of --json are those of app.
+
+start (not on Windows)
+  Engines: ${startEngineNames.join(', ')}
+    floor: a worker that only reads one file. The last two are installed as for app.
+  Cases: ${startCaseNames.join(', ')}
+    first-visit     at 100 ms and 10 Mbit/s, with the KiB and the scripts that it loads
+    service-worker  what HarmonyDB's app loads until it can start without a network
+    --seconds N is the quiet time before each reload. Lines of --json are those of app, or have kiB.
 
 transactions
   Engines: ${transactionsEngineNames.join(', ')}
@@ -499,10 +523,10 @@ function parse(args: readonly string[]) {
     }
     if (values.scale === true && suite !== suites['storage']) return '--scale belongs to the suite storage'
     if (values.other !== undefined && suite.takesOther !== true) return `the suite ${suiteName} does not take --other`
-    if (values.browser !== undefined && suiteName !== 'app') return '--browser belongs to the suite app'
+    if (values.browser !== undefined && suite.end !== endTurn) return '--browser belongs to the suites app and start'
     for (const name of values.browser ?? []) {
-      if (!appBrowserNames.some(browser => browser === name))
-        return `there is no browser ${name}; there are: ${appBrowserNames.join(', ')}`
+      if (!browserNames.some(browser => browser === name))
+        return `there is no browser ${name}; there are: ${browserNames.join(', ')}`
     }
     const own = suite.sizes ?? [suite.records]
     const usual = values.scale === true ? scaleRecords : own

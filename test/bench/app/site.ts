@@ -20,6 +20,10 @@ const pieceBytes = 8192
 export interface Site {
   /** Of an empty page. The files are beside it. */
   readonly url: string
+  /** The bytes of each file that was asked for. */
+  readonly sent: ReadonlyMap<string, number>
+  /** The time before each response. */
+  delayMs: number
   stop(): void
 }
 
@@ -27,17 +31,20 @@ export type Gzipped = ReadonlyMap<string, Uint8Array>
 export const gzipped = (files: Files): Gzipped => new Map([...files].map(([name, body]) => [name, gzipSync(body)]))
 
 /**
- * @param bitsPerSecond The rate of a line that all responses share. It adds no latency. The server
- *   limits it, so it also applies to what workers fetch.
+ * @param bitsPerSecond The rate of a line that all responses share. The server limits it, so it
+ *   also applies to what workers fetch.
  */
 export async function startSite(files: Gzipped, bitsPerSecond?: number): Promise<Site> {
   let lineFreeMs = 0
+  const sent = new Map<string, number>()
   const server = createServer(async (request, response) => {
     const name = new URL(request.url ?? '/', 'http://localhost').pathname.slice(1)
     if (name === '')
       return response.setHeader('content-type', types['.html']!).end('<!doctype html><title>Empty</title>')
     const body = files.get(name)
     if (body === undefined) return response.writeHead(404).end()
+    sent.set(name, body.length)
+    if (site.delayMs > 0) await pause(site.delayMs)
     response.writeHead(200, {
       'content-type': types[extname(name)] ?? 'application/octet-stream',
       'content-encoding': 'gzip',
@@ -56,8 +63,11 @@ export async function startSite(files: Gzipped, bitsPerSecond?: number): Promise
     return response.end()
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
-  return {
+  const site: Site = {
+    sent,
+    delayMs: 0,
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     stop: () => server.close().closeAllConnections(),
   }
+  return site
 }

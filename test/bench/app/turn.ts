@@ -4,6 +4,7 @@ import type { Browser } from '../../engines/driver/browser.ts'
 import type { Tab } from '../../engines/driver/tab.ts'
 import { median } from '../measure.ts'
 import type { SuiteOptions } from '../suite-options.ts'
+import { useStorageAndWorker } from './browsers.ts'
 import type { AppPage } from './page.ts'
 import { type Gzipped, type Site, startSite } from './site.ts'
 import { draftCaseNames, workCaseNames } from './work.ts'
@@ -27,17 +28,6 @@ export interface Turn {
   readonly files: Gzipped
   readonly cases: readonly string[]
   onTime(name: string, ms: number): void
-}
-
-/** Starts what a browser starts only when a site first uses it. It runs in the page. */
-async function useStorageAndWorker(): Promise<void> {
-  await new Promise(resolve => (indexedDB.open('warm').onsuccess = resolve))
-  const source = `navigator.storage.getDirectory()
-    .then(folder => folder.getFileHandle('warm', { create: true }))
-    .then(file => file.createSyncAccessHandle())
-    .then(file => file.close())
-    .finally(() => postMessage(0))`
-  await new Promise(resolve => (new Worker(URL.createObjectURL(new Blob([source]))).onmessage = resolve))
 }
 
 export async function takeTurn(turn: Turn): Promise<void> {
