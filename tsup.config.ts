@@ -11,6 +11,7 @@
  *                                of `harmonydb inspect`.
  *   dist/browser/index.js        The page's part, with dynamic imports. Packages are bundled in, so
  *                                that it works from any server, bundler and import map.
+ *   dist/browser/early-start.js  The script by which `harmonydb/vite` starts the worker early.
  *   dist/browser/worker.js       `harmonydb/worker`: one self-contained module.
  *
  * `worker: 'auto'` and Node's reader and writer threads start from a string. Plugins replace the
@@ -222,5 +223,16 @@ export default defineConfig([
     splitting: true,
     esbuildPlugins: [inlinedWorker(writeWorker), fewFiles, noteFiles('page')],
     dts: { ...declarations, entry: { index: '.tsbuild/platform/browser/page/entry.d.ts' } },
+  },
+  {
+    ...everywhere,
+    entry: { 'early-start': 'platform/browser/page/early-start.ts' },
+    outDir: 'dist/browser',
+    outExtension: () => ({ js: '.js' }),
+    format: 'iife',
+    tsconfig: 'platform/browser/page/tsconfig.json',
+    platform: 'browser',
+    target: browserTarget,
+    minify: true,
   },
 ])

@@ -1,34 +1,75 @@
 /**
- * Keeps what a page loads to open a database in few files.
+ * Keeps what a page loads to open a database in few files: one for `open`, one for collections, one
+ * for drafts, and one for what several later parts share.
  *
- * esbuild puts modules into one file if the same dynamic imports lead to them. Every part that is
- * loaded later shares other modules with `page/open.ts`, so that would be some twenty small files,
- * which compress badly. With this plugin each later part needs all of `page/open.ts`, which is
- * there by then.
+ * esbuild puts modules into one file if the same dynamic imports lead to them. That would be over
+ * thirty files, which compress badly and wait for each other's connection. So this plugin gives
+ * each later part more imports, of modules that are there by the time it is loaded.
  */
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import type { Plugin } from 'esbuild'
+import type { Metafile, Plugin } from 'esbuild'
 
-const opening = resolve('platform/browser/page/open.ts')
+const opening = 'platform/browser/page/open.ts'
+/** It is requested together with `open`. */
+const worker = 'platform/browser/page/inlined-worker.ts'
+/** It is small, and both of the following need it. */
+const live = 'src/live/live-page.ts'
+/** Each of these parts, and those that no page loads without it. */
+const families: Readonly<Record<string, readonly string[]>> = {
+  'src/collections/layer.ts': [
+    'src/collections/inference/migrated-write.ts',
+    'src/collections/transfer/merge.ts',
+    'src/sync/replica/own-merge.ts',
+  ],
+  'platform/browser/page/drafts.ts': ['platform/browser/page/guest-drafts.ts'],
+}
 
-/** The worker is requested together with `page/open.ts`. */
-const isAtOnce = (path: string): boolean => /[\\/]inlined-worker\.ts$/.test(path)
+/** For each file: the parts that load it. */
+function usersOf({ outputs }: Metafile): Map<string, string[]> {
+  const users = new Map<string, string[]>()
+  for (const [start, { entryPoint }] of Object.entries(outputs)) {
+    const loaded = new Set(entryPoint === undefined ? [] : [start])
+    for (const file of loaded) {
+      users.set(file, [...(users.get(file) ?? []), entryPoint!])
+      for (const { path, kind } of outputs[file]!.imports) if (kind === 'import-statement') loaded.add(path)
+    }
+  }
+  return users
+}
+
+/** For each later part: the modules that it imports in addition. */
+function moreImports(plain: Metafile): Map<string, readonly string[]> {
+  const users = usersOf(plain)
+  const leavesFamily = (parts: readonly string[]) =>
+    Object.entries(families).some(
+      ([head, rest]) => parts.includes(head) && parts.some(one => one !== head && !rest.includes(one)),
+    )
+  const shared = [...users].filter(
+    ([, parts]) => !parts.includes(opening) && (parts.includes(live) || leavesFamily(parts)),
+  )
+  const modules = shared.flatMap(([file]) => Object.keys(plain.outputs[file]!.inputs))
+  const later = Object.values(plain.outputs)
+    .flatMap(({ imports }) => imports.filter(({ kind }) => kind === 'dynamic-import'))
+    .flatMap(({ path }) => plain.outputs[path]?.entryPoint ?? [])
+  const importsOf = (part: string): string[] => [
+    opening,
+    ...(shared.some(([, parts]) => parts.includes(part)) ? modules.filter(one => one !== part) : []),
+    ...Object.keys(families).filter(head => families[head]!.includes(part)),
+  ]
+  return new Map(
+    later.filter(part => part !== opening && part !== worker).map(part => [resolve(part), importsOf(part)]),
+  )
+}
 
 export const fewFiles: Plugin = {
   name: 'few-files',
-  setup({ onResolve, onLoad }) {
-    const later = new Set<string>()
-    onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) => {
-      const found = resolve(resolveDir, path)
-      if (found === opening) return { path: opening, sideEffects: true }
-      if (kind === 'dynamic-import' && !isAtOnce(found)) later.add(found)
-      return undefined
-    })
-    onResolve({ filter: /^opening$/ }, () => ({ path: opening, sideEffects: true }))
+  async setup({ esbuild, initialOptions, onLoad }) {
+    const plain = await esbuild.build({ ...initialOptions, plugins: [], external: [], write: false, metafile: true })
+    const imports = moreImports(plain.metafile)
     onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      if (!later.has(path)) return undefined
-      return { contents: `${await readFile(path, 'utf8')}\nimport 'opening'`, loader: 'ts' }
+      const lines = imports.get(path)?.map(module => `import ${JSON.stringify(resolve(module))}`)
+      return lines && { contents: [await readFile(path, 'utf8'), ...lines].join('\n'), loader: 'ts' }
     })
   },
 }

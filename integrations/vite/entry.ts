@@ -5,6 +5,7 @@ import { type Plugin, resolveConfig } from 'vite'
 import { optionsOf } from '../../src/core-ports/option-names.ts'
 import { flag } from '../../src/core-ports/options.ts'
 import { HarmonyError } from '../../src/index.ts'
+import { earlyLoadingPlugin } from './early-loading.ts'
 import { serviceWorkerPlugin } from './service-worker.ts'
 import { dataFolder, type Served, serveOn } from './serving.ts'
 import { workerFilePlugin } from './worker-file.ts'
@@ -58,6 +59,7 @@ export function harmonydb(options: HarmonyPluginOptions = {}): Plugin[] {
       config: ({ build }) => ({ build: { chunkSizeWarningLimit: build?.chunkSizeWarningLimit ?? workerKBMax } }),
     },
     workerFilePlugin(),
+    earlyLoadingPlugin(),
     ...(rules !== undefined || signaling ? [serverPlugin({ rules, signaling, witness } as Served)] : []),
     ...(serviceWorker ? [serviceWorkerPlugin()] : []),
   ]

@@ -1,11 +1,16 @@
 /**
  * Adds a service worker to a build. It stores all files of the build, because the database loads
  * its parts only when it needs them, which may be without a network.
+ *
+ * A build has the database's core three times. Only the worker's file is downloaded: the same text
+ * as a string is made from it, and the core for `worker: false` is left out if no call can use it.
  */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join, posix, resolve } from 'node:path'
-import type { Plugin, ResolvedConfig } from 'vite'
+import type { Plugin, ResolvedConfig, Rollup } from 'vite'
+import { openCallsOf } from './open-calls.ts'
+import { chunkWith, partOf, workerIn } from './package-files.ts'
 
 const workerFile = 'service-worker.js'
 /** A file, because a Content Security Policy may forbid scripts in the page. */
@@ -14,11 +19,16 @@ const registerText = `navigator.serviceWorker?.register(new URL('${workerFile}',
 
 export function serviceWorkerPlugin(): Plugin {
   let config: ResolvedConfig
+  let mayRunOnPage = true
   return {
     name: 'harmonydb:service-worker',
     apply: (_, { command, isSsrBuild }) => command === 'build' && !isSsrBuild,
     configResolved(resolved) {
       config = resolved
+    },
+    async buildEnd(error) {
+      mayRunOnPage =
+        error !== undefined || (await openCallsOf(this)).some(one => one.options?.includes('worker') ?? true)
     },
     transformIndexHtml(_, { path }) {
       const base = config.base === './' ? `${posix.relative(posix.dirname(path), '/') || '.'}/` : config.base
@@ -27,7 +37,8 @@ export function serviceWorkerPlugin(): Plugin {
     writeBundle({ dir, entryFileNames, chunkFileNames, assetFileNames }, bundle) {
       const folder = resolve(config.root, dir ?? config.build.outDir)
       writeFileSync(join(folder, registerFile), registerText)
-      const files = filesIn(folder)
+      const onPage = mayRunOnPage ? undefined : fileOfPart(bundle, 'open-core')
+      const files = filesIn(folder).filter(file => file !== onPage)
       const read = (file: string): Buffer => readFileSync(join(folder, file))
       const hash = createHash('sha256').update(workerText)
       for (const file of files) hash.update(file).update(read(file))
@@ -39,12 +50,23 @@ export function serviceWorkerPlugin(): Plugin {
         id: hash.digest('hex').slice(0, 16),
         files,
         immutable,
+        worker: workerIn(bundle, config.root),
+        inlinedWorker: fileOfPart(bundle, 'inlined-worker'),
         required: built.filter(file => /\.(html|m?js|css|wasm)$/.test(file)),
         pages: Object.fromEntries(files.filter(file => /\.html?$/.test(file)).map(file => [file, namedIn(read(file))])),
       }
       writeFileSync(join(folder, workerFile), `const build = ${JSON.stringify(build)}\n${workerText}`)
     },
   }
+}
+
+/** Undefined if the app's own chunking has put other code into that file. */
+function fileOfPart(bundle: Rollup.OutputBundle, part: string): string | undefined {
+  const chunk = chunkWith(bundle, part)
+  const isImported = Object.values(bundle).some(
+    one => one.type === 'chunk' && one.imports.includes(`${chunk?.fileName}`),
+  )
+  return !isImported && chunk?.moduleIds.every(partOf) && chunk.facadeModuleId ? chunk.fileName : undefined
 }
 
 const hashedName = /[-./][\w-]{8,}\.(?!html?$)\w+$/
@@ -80,7 +102,10 @@ const isFallback = (file, { headers }) => !(file in build.pages) && /^text.html/
 
 oninstall = event => event.waitUntil(install())
 async function install() {
-  const responses = await Promise.all(build.files.map(download))
+  const worker = build.worker && download(build.worker)
+  const responseFor = file =>
+    file === build.worker ? worker : file === build.inlinedWorker && worker ? worker.then(inlined) : download(file)
+  const responses = await Promise.all(build.files.map(responseFor))
   // After a rollback it exists, and has to become the newest.
   await caches.delete(own)
   const cache = await caches.open(own)
@@ -97,6 +122,12 @@ async function download(file) {
   if (response.status === 200 && isRight) return new Response(body, response)
   if (build.required.includes(file) || response.status === 429 || response.status >= 500)
     throw new Error('the server does not have ' + file + ' of this build (status ' + response.status + ')')
+}
+
+async function inlined(worker) {
+  const script = (await worker.clone().text()).replace(/export ?{};?\\s*$/, '')
+  const headers = { 'content-type': 'text/javascript; charset=utf-8' }
+  return new Response('export const workerScript = ' + JSON.stringify(script), { headers })
 }
 
 onactivate = event => event.waitUntil(activate())

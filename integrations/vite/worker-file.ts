@@ -2,15 +2,13 @@
  * Adds the database's worker to a build as a file. With an address, the browser can keep its
  * compiled code (`platform/browser/page/launch.ts`).
  */
-import { createRequire } from 'node:module'
 import { posix } from 'node:path'
-import { normalizePath, type Plugin } from 'vite'
+import type { Plugin } from 'vite'
+import { browserFile, partOf, workerFile } from './package-files.ts'
 
 /** Takes the place of `platform/browser/page/inlined-worker.ts`, whose built name follows. */
 const addressModule = 'virtual:harmonydb-worker/'
 const inlinedImport = /import\("\.\/(inlined-worker-\w+\.js)"\)/
-
-const workerFile = (): string => normalizePath(createRequire(import.meta.url).resolve('harmonydb/worker'))
 
 export function workerFilePlugin(): Plugin {
   return {
@@ -23,7 +21,7 @@ export function workerFilePlugin(): Plugin {
         const inlined = inlinedImport.exec(code)?.[1]
         if (inlined === undefined || options?.ssr) return undefined
         // Another copy of the package keeps its own worker.
-        if (posix.dirname(normalizePath(id)) !== posix.dirname(workerFile())) return undefined
+        if (partOf(id) === undefined) return undefined
         // A static import saves a round trip. The padding keeps source maps valid.
         const replaced = code.replace(new RegExp(inlinedImport, 'g'), ({ length }) =>
           'harmonydbWorker.load()'.padEnd(length),
@@ -34,7 +32,7 @@ export function workerFilePlugin(): Plugin {
     resolveId: id => (id.startsWith(addressModule) ? `\0${id}` : undefined),
     load(id) {
       if (!id.startsWith(`\0${addressModule}`)) return undefined
-      const inlined = `${posix.dirname(workerFile())}/${posix.basename(id)}`
+      const inlined = browserFile(posix.basename(id))
       // A page from `blob:` or `data:` cannot resolve a path.
       return `import address from ${JSON.stringify(`${workerFile()}?url`)}
         const loadInlined = () => import(${JSON.stringify(inlined)})

@@ -1,68 +1,15 @@
 /** The built package under Vite: a worker that has an address, and reloads right after writes. */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { build, type InlineConfig, type Plugin, type PreviewServer, preview } from 'vite'
-import type * as plugin from '../../integrations/vite/entry.ts'
 import type * as api from '../../platform/browser/page/entry.ts'
 import type { Tab } from './driver/tab.ts'
 import { expect, test } from './fixtures.ts'
+import { serveApp, stopServers } from './vite-app.ts'
 
 declare const harmony: typeof api
 declare const db: api.Database
 
-const servers: PreviewServer[] = []
-const stopServers = () => Promise.all(servers.splice(0).map(server => server.close()))
 test.afterEach(stopServers)
-
-interface App extends plugin.HarmonyPluginOptions {
-  readonly base?: string
-  readonly headers?: Record<string, string>
-  /** So many requests for the worker get a script without content. */
-  readonly emptyAnswers?: number
-}
-
-function emptyWorkers(count: number): Plugin {
-  let answered = 0
-  return {
-    name: 'empty-workers',
-    configurePreviewServer({ middlewares }) {
-      middlewares.use(({ url }, response, next) => {
-        if (!url?.includes('/worker-') || ++answered > count) return next()
-        response.writeHead(200, { 'content-type': 'text/javascript' }).end()
-      })
-    },
-  }
-}
-
-/** By default the browser may cache nothing, so its cache cannot stand in for a missing file. */
-async function serveApp(app: App = {}) {
-  const { base = '/app/', headers = { 'cache-control': 'no-store' }, emptyAnswers = 0, ...options } = app
-  const root = test.info().outputPath(`${servers.length}`)
-  const installed = join(root, 'node_modules/harmonydb')
-  for (const part of ['package.json', 'dist/node', 'dist/browser'])
-    cpSync(part, join(installed, part), { recursive: true })
-  writeFileSync(join(root, 'package.json'), '{}')
-  writeFileSync(join(root, 'index.html'), '<body><script type="module" src="/main.js"></script></body>')
-  writeFileSync(join(root, 'main.js'), `import * as harmony from 'harmonydb'; globalThis.harmony = harmony`)
-  const { harmonydb }: typeof plugin = await import(pathToFileURL(join(installed, 'dist/node/vite.js')).href)
-  const address = { host: '127.0.0.1', port: 0, headers }
-  const plugins = [emptyWorkers(emptyAnswers), harmonydb(options)]
-  const config: InlineConfig = {
-    root,
-    base,
-    plugins,
-    configFile: false,
-    logLevel: 'warn',
-    preview: address,
-  }
-  await build(config)
-  const server = await preview(config)
-  servers.push(server)
-  const requested = new Set<string>()
-  server.httpServer!.prependListener('request', ({ url }) => /worker-.*\.js/.test(url) && requested.add(url))
-  return { url: server.resolvedUrls!.local[0]!, assets: join(root, 'dist/assets'), requested }
-}
 
 /** Opens the database, and returns how often that was done, or the error. */
 const visits = (tab: Tab, options: api.OpenOptions = { name: 'app' }, worker = '') =>

@@ -7,18 +7,17 @@ export const notes = new URL('sizes.json', import.meta.url)
 const imported = filesOf('platform/browser/page/entry.ts')
 const opened = filesOf('platform/browser/page/open.ts')
 export const all = new Set([...imported, ...opened])
+/** This script also has what several later parts share. */
+const withLive = filesOf('src/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 95, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 350, part: workerPart() },
-  collections: { budgetKiB: 112, part: sizeOf(filesOf('src/collections/layer.ts'), all) },
+  'live queries': { budgetKiB: 27, part: sizeOf(withLive, all) },
+  collections: { budgetKiB: 93, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  'live queries': { budgetKiB: 10, part: sizeOf(filesOf('src/live/live-page.ts'), all) },
-  drafts: { budgetKiB: 68, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), all) },
-  'encryption of drafts': {
-    budgetKiB: 10,
-    part: sizeOf(filesOf('platform/browser/page/encryption.ts'), all),
-  },
-  guests: { budgetKiB: 57, part: sizeOf(filesOf('platform/browser/page/guest.ts'), all) },
+  drafts: { budgetKiB: 51, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  'encryption of drafts': { budgetKiB: 9, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
+  guests: { budgetKiB: 46, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
 }

@@ -26,7 +26,7 @@ export const areas = {
   members: 'members\\b member- engines/device database-names simulation/copies golden/copy households',
   network: `mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines slow-clients
     traffic other-libraries`,
-  package: 'package built-worker worker-file runtimes',
+  package: 'package built-worker worker-file early-start runtimes',
   presence: 'presence',
   raft: 'raft snapshot pitfalls membership simulation/cluster simulation/mutations quiescence throttled-leader',
   releases: 'released levels level-2 upgrade',

@@ -17,11 +17,56 @@ export interface Launched {
 interface UrlPolicy {
   createScriptURL(url: string): string
 }
-let policy: UrlPolicy | undefined
+
+/** `early-start.ts` is a script of its own, so it has another copy of this module. */
+interface OfPage {
+  /** A page that lists its policies lets each be created once. */
+  policy?: UrlPolicy | undefined
+  /** By address: a worker that waits for its first user. Null once a worker has had one. */
+  readonly ahead: Map<string, Launched | null>
+}
+
+function ofPage(): OfPage {
+  const [page, key] = [globalThis as Record<symbol, OfPage>, Symbol.for('harmonydb.workers')]
+  page[key] ??= { ahead: new Map() }
+  return page[key]
+}
+
+export const isWorkerAhead = (): boolean => [...ofPage().ahead.values()].some(Boolean)
+
+/** Such a page may never be shown. */
+const isPrerendered = (): boolean =>
+  (globalThis as { document?: { readonly prerendering?: boolean } }).document?.prerendering === true
+
+function takeAhead({ href }: URL): Launched | undefined {
+  const { ahead } = ofPage()
+  const launched = ahead.get(href)
+  ahead.set(href, null)
+  return launched ?? undefined
+}
 
 export function launch(script: Script): Launched {
   if (typeof script === 'function') return { worker: script() as Worker, revoke() {} }
-  return script instanceof URL ? importInWorker(script) : runInWorker(script)
+  return script instanceof URL ? (takeAhead(script) ?? importInWorker(script)) : runInWorker(script)
+}
+
+/** Starts the worker that `launch` will return. `end` does nothing after that. */
+export function launchAhead(address: URL): { readonly imported: Promise<boolean>; end(): void } | undefined {
+  const { ahead } = ofPage()
+  if (ahead.has(address.href) || isPrerendered()) return undefined
+  try {
+    const launched = importInWorker(address)
+    ahead.set(address.href, launched)
+    return { imported: launched.imported, end: () => discard(takeAhead(address)) }
+  } catch {
+    // `open` tries again, and reports why it fails.
+    return undefined
+  }
+}
+
+function discard(launched: Launched | undefined): void {
+  launched?.revoke()
+  launched?.worker.terminate()
 }
 
 /**
@@ -31,7 +76,7 @@ export function launch(script: Script): Launched {
  * If a new service worker takes over meanwhile, Firefox may resolve the import without running the
  * module. So only the mark of `worker/entry.ts` counts as success.
  */
-function importInWorker({ href }: URL): Launched {
+function importInWorker({ href }: URL): Required<Launched> {
   const launched = runInWorker(
     `import(${JSON.stringify(href)}).then(()=>postMessage('harmonydbListens' in self),()=>postMessage(false))`,
   )
@@ -45,12 +90,13 @@ function importInWorker({ href }: URL): Launched {
 function runInWorker(script: string | Blob): Launched {
   // A page that requires Trusted Types allows this unless it lists the policies it accepts.
   const { trustedTypes } = globalThis as { trustedTypes?: { createPolicy(name: string, rules: UrlPolicy): UrlPolicy } }
-  policy ??= trustedTypes?.createPolicy('harmonydb', { createScriptURL: url => url })
+  const page = ofPage()
+  page.policy ??= trustedTypes?.createPolicy('harmonydb', { createScriptURL: url => url })
   const url = URL.createObjectURL(new Blob([script], { type: 'text/javascript' }))
   const revoke = (): void => URL.revokeObjectURL(url)
   try {
     const type = script instanceof Blob ? 'module' : 'classic'
-    const worker = new Worker(policy?.createScriptURL(url) ?? url, { name: 'harmonydb', type })
+    const worker = new Worker(page.policy?.createScriptURL(url) ?? url, { name: 'harmonydb', type })
     worker.addEventListener('message', revoke, { once: true })
     return { worker, revoke }
   } catch (error) {
@@ -67,9 +113,7 @@ export class EarlyWorker {
   private state: 'wanted' | Launched | 'over' = 'wanted'
 
   start(script: Script): void {
-    // A prerendered page may never be shown.
-    const { document } = globalThis as { document?: { readonly prerendering?: boolean } }
-    if (this.state !== 'wanted' || document?.prerendering === true) return
+    if (this.state !== 'wanted' || isPrerendered()) return
     this.state = launch(script)
     this.state.worker.addEventListener('error', () => this.end())
   }
@@ -83,7 +127,6 @@ export class EarlyWorker {
 
   /** Ends the worker unless it was taken. */
   end(): void {
-    if (typeof this.state === 'object') this.state.revoke()
-    this.take()?.worker.terminate()
+    discard(this.take())
   }
 }

@@ -18,7 +18,7 @@ import type {
 import { loadPart } from '../../../src/database/load-part.ts'
 import { holderLockName } from '../tabs/names.ts'
 import { inOrder } from './call-order.ts'
-import { EarlyWorker } from './launch.ts'
+import { EarlyWorker, isWorkerAhead } from './launch.ts'
 import { Opening } from './opening.ts'
 
 /**
@@ -107,10 +107,11 @@ async function openWith<C extends CollectionDefinitions, M>(
         if (runs && options.worker instanceof URL) early.start(options.worker)
         else if (runs) import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
       })
-      await Promise.race([requesting.catch(() => {}), new Promise(resolve => setTimeout(resolve, locksWaitMs))])
-      if (options.collections) import('../../../src/collections/layer.ts').catch(() => {})
-      if (options.collections ?? options.mutators) import('../../../src/live/live-page.ts').catch(() => {})
-      return loadPart(() => import('./open.ts'), 'openInPage')
+      const asked = requesting.catch(() => {})
+      if (!isWorkerAhead()) await Promise.race([asked, new Promise(resolve => setTimeout(resolve, locksWaitMs))])
+      const loading = loadPart(() => import('./open.ts'), 'openInPage')
+      requestParts(options)
+      return loading
     })
     const db = await page.openInPage(nameOrOptions, tabs, early, letPass)
     // A log-out must also work when the network is gone.
@@ -119,14 +120,37 @@ async function openWith<C extends CollectionDefinitions, M>(
   }).finally(() => early.end())
 }
 
+const isClient = ({ cluster }: OpenOptions): boolean => 'guest' in Object(cluster) || 'host' in Object(cluster)
+
+/** Asks for all scripts that these options need, so that none waits for a step of the opening. */
+function requestParts(options: OpenOptions): void {
+  const { collections, mutators, offline, cluster, jobs, actions, encryptionKey } = options
+  const hasDrafts = mutators || offline || 'host' in Object(cluster)
+  const declared: { version?: number; indexes?: object }[] = Object.values(Object(collections)).map(Object)
+  const indexes = declared.flatMap(one => Object.values(Object(one.indexes)).map(Object))
+  void Promise.allSettled([
+    (collections || hasDrafts) && import('../../../src/live/live-page.ts'),
+    collections && import('../../../src/collections/layer.ts'),
+    indexes.some(index => index.words || index.fold) && import('../../../src/collections/words/text-rules.ts'),
+    isClient(options) && import('./guest.ts'),
+    hasDrafts && import('./drafts.ts'),
+    hasDrafts && isClient(options) && import('./guest-drafts.ts'),
+    hasDrafts && encryptionKey && import('./encryption.ts'),
+    hasDrafts &&
+      declared.some(one => one.version! > 1) &&
+      import('../../../src/collections/inference/migrated-write.ts'),
+    (jobs || actions) && import('../../../src/timers/open-timers.ts'),
+  ])
+}
+
 /** They are checked later. */
 const optionsIn = (given: unknown): OpenOptions => (typeof given === 'string' ? { name: given } : Object(given))
 
 /** Whether the call will probably run the package's own worker. A client runs none. */
 async function runsOwnWorker(options: OpenOptions, tabsDefault: OpenOptions['tabs']): Promise<boolean> {
-  const { name, worker = 'auto', cluster, storage, tabs = tabsDefault } = options
+  const { name, worker = 'auto', storage, tabs = tabsDefault } = options
   if (worker !== 'auto' && !(worker instanceof URL)) return false
-  if ('guest' in Object(cluster) || 'host' in Object(cluster)) return false
+  if (isClient(options)) return false
   if (tabs !== 'shared' || storage === 'memory') return true
   const { held = [] } = await navigator.locks.query()
   return !held.some(lock => lock.name === holderLockName(name))
