@@ -50,7 +50,7 @@ function optionsOf(argument: Node | undefined): readonly string[] | undefined {
   })
 }
 
-/** The options of each use of these variables. One that only has the same name counts as unknown. */
+/** The options of each use of these variables. Another one of the same name is unknown. */
 function usesIn(node: Node, names: readonly unknown[]): OpenCall['options'][] {
   if (node.type === 'ImportDeclaration') return []
   if (node.type === 'Identifier') return names.includes(node.name) ? [undefined] : []

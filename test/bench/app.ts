@@ -5,8 +5,8 @@
 import { inNewBrowser, installedBrowsers } from './app/browsers.ts'
 import { bundleApp } from './app/bundles.ts'
 import { type Gzipped, gzipped } from './app/site.ts'
-import { draftCaseNames, workCaseNames } from './app/work.ts'
 import { takeTurn, visitCaseNames } from './app/turn.ts'
+import { draftCaseNames, workCaseNames } from './app/work.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 

@@ -93,6 +93,15 @@ test('app: visits, reloads and calls are measured from the page', async () => {
   expect(Array.from(out.matchAll(/^\| (\S+) +\| [\d.]+ ms/gm), row => row[1])).toEqual(names)
 })
 
+test('start: an app that Vite has built is measured beside the floor', async () => {
+  test.skip(process.platform === 'win32', 'the driver needs process groups')
+  const chosen = ['--browser', 'chromium', '--engines', 'harmonydb,floor', '--cases', 'reload,service-worker']
+  const { status, out, err } = await bench('start', ...tiny, ...chosen)
+  expect(status, err).toBe(0)
+  expect(out).toMatch(/^\| reload +\| [\d.]+ ms +\| [\d.]+ ms/m)
+  expect(out).toMatch(/^\| service-worker +\| harmonydb +\| \d+ /m)
+})
+
 test('sync measures members, peers and Yjs, in Node and in a page', async () => {
   const engines = ['member-draft-chromium', 'link-draft', 'yjs']
   const { status, out, err } = await bench(

@@ -1,4 +1,4 @@
-/** What a page that Vite has built loads before its first rows, and what its service worker stores. */
+/** What a page of Vite loads before its first rows, and what its service worker stores. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Tab } from './driver/tab.ts'
