@@ -39,8 +39,12 @@ const countWorkers = `<script>
 
 const scriptsIn = (paths: Iterable<string>): string[] => [...paths].filter(path => path.endsWith('.js'))
 
+/** It controls a page only after its installation. WebKit's `state` may lag behind. */
+const untilControlled = (tab: Tab) =>
+  expect.poll(() => tab.run(() => navigator.serviceWorker.controller !== null)).toBe(true)
+
 async function goOffline(tab: Tab): Promise<void> {
-  await expect.poll(() => tab.run(() => navigator.serviceWorker.controller?.state)).toBe('activated')
+  await untilControlled(tab)
   await stopServers()
   await tab.reload()
 }
@@ -87,7 +91,7 @@ test('the service worker downloads the core once, also if the page may not fetch
 }) => {
   const { url, assets, all } = await serveApp({ main: literal(), serviceWorker: true })
   const tab = await newTab(url)
-  await expect.poll(() => tab.run(() => navigator.serviceWorker.controller?.state)).toBe('activated')
+  await untilControlled(tab)
   const large = scriptsIn(all).filter(path => readFileSync(join(assets, '..', path.slice(5))).length > 500_000)
   expect(large).toEqual([expect.stringMatching(/\/worker-/)])
   await goOffline(tab)
