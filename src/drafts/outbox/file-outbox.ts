@@ -8,6 +8,7 @@
  * After a failed write, for example on a full disk, the file is closed, and the next call reads it
  * anew: what a failed sync has left behind is only known from the disk.
  */
+import { ByteWriter } from '../../base/byte-codec.ts'
 import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import { type NextTurn, Turns } from '../../peer-core/turns.ts'
 import type { Clock, Directory, Done, LogFile, Random } from '../../platform.ts'
@@ -16,6 +17,7 @@ import { decodeRecords, encodeRecord, type OutboxRecord } from './outbox-records
 
 /** Below this size, a log is not worth shortening. */
 const compactBytes = 256 * 1024
+const appendBytes = 64 * 1024
 
 /** What the file says. */
 interface Loaded {
@@ -170,14 +172,13 @@ class FileOutbox implements Outbox {
       const batch = this.queue.splice(0)
       const records: OutboxRecord[] = []
       const written = await this.attempt(async loaded => {
-        for (const serial of this.failed) append(loaded.file, { type: 'removal', serial })
         for (const { record } of batch) {
           const made = record(loaded)
           records.push(made)
           if (made.type === 'draft') loaded.next = made.draft.serial + 1
           if (made.type === 'shift') loaded.next += made.by
-          append(loaded.file, made)
         }
+        append(loaded.file, [...this.failed.map((serial): OutboxRecord => ({ type: 'removal', serial })), ...records])
         await sync(loaded.file)
         // Only now, because a draft that is not durable must not be sent.
         for (const serial of this.failed.splice(0)) apply(loaded, { type: 'removal', serial })
@@ -252,7 +253,7 @@ async function read(file: LogFile, random: Random): Promise<Loaded> {
   if (end > start) file.rewrite(start)
   if (first === undefined) {
     random.fill(id)
-    append(file, { type: 'outbox', id, next: loaded.next })
+    append(file, [{ type: 'outbox', id, next: loaded.next }])
   }
   await sync(file)
   return loaded
@@ -310,24 +311,32 @@ async function compactIfWasteful(loaded: Loaded): Promise<void> {
   const { file, id, next, attempted, drafts, from, liveBytes } = loaded
   if (file.end - from <= compactBytes + 4 * liveBytes) return
   loaded.from = file.end
-  append(file, { type: 'outbox', id, next })
+  const records: OutboxRecord[] = [{ type: 'outbox', id, next }]
   for (const draft of drafts.values()) {
     const { serial, defaults, code } = draft
-    append(file, { type: 'draft', draft })
-    if (defaults !== undefined) append(file, { type: 'defaults', serial, defaults })
-    if (code !== undefined) append(file, { type: 'code', serial, code })
+    records.push({ type: 'draft', draft })
+    if (defaults !== undefined) records.push({ type: 'defaults', serial, defaults })
+    if (code !== undefined) records.push({ type: 'code', serial, code })
   }
-  if (attempted > 0) append(file, { type: 'attempt', serial: attempted })
+  if (attempted > 0) records.push({ type: 'attempt', serial: attempted })
+  append(file, records)
   await sync(file)
   file.dropFront(loaded.from)
 }
 
-function append(file: LogFile, record: OutboxRecord): void {
-  if (record.type === 'refusal' && record.code !== undefined)
-    append(file, { type: 'code', serial: record.serial, code: record.code })
-  file.append(encodeRecord(record, file.end))
-  if (record.type === 'draft' && record.draft.author !== undefined)
-    append(file, { type: 'author', serial: record.draft.serial, author: record.draft.author })
+/** Small records share a call of `LogFile.append`, because each is a system call. */
+function append(file: LogFile, records: readonly OutboxRecord[]): void {
+  const writer = new ByteWriter()
+  const add = (record: OutboxRecord) => writer.raw(encodeRecord(record, file.end + writer.length))
+  for (const record of records) {
+    if (writer.length >= appendBytes) file.append(writer.finish())
+    if (record.type === 'refusal' && record.code !== undefined)
+      add({ type: 'code', serial: record.serial, code: record.code })
+    add(record)
+    if (record.type === 'draft' && record.draft.author !== undefined)
+      add({ type: 'author', serial: record.draft.serial, author: record.draft.author })
+  }
+  file.append(writer.finish())
 }
 
 const sync = (file: LogFile): Promise<void> => settled(done => file.sync(done))

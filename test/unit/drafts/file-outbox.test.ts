@@ -1,6 +1,6 @@
 /** An outbox in a file: rules OUT1 to OUT3, damage, and disks that fail. */
 
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
@@ -49,6 +49,20 @@ describe('an outbox in a file', () => {
       { ...signed, serial: 51, defaults },
       { ...call(2), serial: 52 },
     ])
+  })
+
+  it.each([
+    [3, 1],
+    [1000, 5],
+  ])('appends 300 drafts of %i bytes with %i calls of the file', async (bytes, calls) => {
+    const directory = createMemoryDirectory()
+    const log = logOf(directory)
+    const outbox = await open({ ...directory, openLog: (_, done) => done({ ok: true, value: log }) })
+    const append = vi.spyOn(log, 'append')
+    const added = await Promise.all(Array.from({ length: 300 }, (_, n) => outbox.add(call(n, bytes))))
+    expect(append).toHaveBeenCalledTimes(calls)
+    await outbox.close()
+    expect(await (await open(directory)).drafts()).toEqual(added)
   })
 
   it('keeps the code of a refusal when it drops what is out of date', async () => {
