@@ -69,18 +69,18 @@ function withSortedFields(value: unknown): unknown {
 /** The row of one call. */
 export class CallResult {
   private readonly row: Uint8Array
-  private readonly call: Uint8Array
+  /** Most drafts neither read nor store a row, so it is computed on demand. */
+  private readonly digest: () => Uint8Array
   private readonly hasKey: boolean
 
   constructor({ name, args, run, serial, direct }: CallRequest, user: string, visitor: string) {
     const key = direct?.idempotencyKey
     this.hasKey = key !== undefined
     this.row = key === undefined ? tabResultRow(visitor, run) : keyResultRow(user, key)
-    const writer = new ByteWriter(256).text(user).text(name)
-    this.call = sha256((this.hasKey ? writer.bytes(comparable(args)) : writer.varint(serial)).peek()).slice(
-      0,
-      digestBytes,
-    )
+    this.digest = () => {
+      const writer = new ByteWriter(256).text(user).text(name)
+      return sha256((this.hasKey ? writer.bytes(comparable(args)) : writer.varint(serial)).peek()).slice(0, digestBytes)
+    }
   }
 
   /**
@@ -93,7 +93,7 @@ export class CallResult {
     if (!this.hasKey && doneAt === undefined) return undefined
     const { at, value } = nextRow(new EntryReader(await tx.entriesOf([this.row], readDefaults, undefined)))
     const stored = value as StoredResult | undefined
-    if (stored !== undefined && equalBytes(stored.call, this.call)) return { version: at, result: stored.result }
+    if (stored !== undefined && equalBytes(stored.call, this.digest())) return { version: at, result: stored.result }
     if (doneAt !== undefined) return { version: doneAt }
     if (stored === undefined) return undefined
     const message =
@@ -112,7 +112,7 @@ export class CallResult {
     tx.change({
       type: 'put',
       key: this.row,
-      value: encodeValue({ day, call: this.call, result } satisfies StoredResult),
+      value: encodeValue({ day, call: this.digest(), result } satisfies StoredResult),
     })
   }
 }
