@@ -10,8 +10,8 @@
 
 import type { Database, DraftRefusal } from '../../api/types.ts'
 import { equalBytes } from '../../base/bytes.ts'
+import { crc32c } from '../../base/checksum.ts'
 import { type ErrorCode, isHarmonyError } from '../../base/errors.ts'
-import { keyText } from '../../base/key-map.ts'
 import { headOf } from '../../core-ports/encoding/document-head.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core-ports/ports.ts'
@@ -89,6 +89,11 @@ interface Step {
 
 export type ShownCreator = Pick<Step, 'call' | 'inserted'>
 
+type Put = CoreOp & { readonly type: 'put' }
+
+/** Live results show a document without the version of its schema. */
+const startOf = ({ value }: Put): number => headOf(value, 0, value.length).from
+
 const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
 
 export class Preview {
@@ -105,8 +110,8 @@ export class Preview {
   /** Pending saves of defaults, which must be stored before they are shown. */
   private readonly saving: Promise<void>[] = []
   private db: Pick<Database, 'transaction'> | undefined
-  /** The draft that wrote a value. Made when it is first needed. */
-  private byValue: Map<string, Call> | undefined
+  /** The puts by the checksums of their values. Made when it is first needed. */
+  private byValue: Map<number, { readonly call: Call; readonly op: Put }[]> | undefined
   private byCreated: Map<string, Step> | undefined
   private readonly byPut = new Map<string, Call>()
 
@@ -181,14 +186,20 @@ export class Preview {
       this.byValue = new Map()
       for (const { call, ops } of this.steps) {
         for (const op of ops) {
-          if (op.type !== 'put' || this.state.writes.get(op.key) !== op) continue
-          const { value } = op
-          // Live results show a document without the version of its schema.
-          this.byValue.set(keyText(value.subarray(headOf(value, 0, value.length).from)), call)
+          if (op.type !== 'put') continue
+          const checksum = crc32c(op.value, 0, startOf(op))
+          const alike = this.byValue.get(checksum)
+          if (alike === undefined) this.byValue.set(checksum, [{ call, op }])
+          else alike.push({ call, op })
         }
       }
     }
-    return this.byValue.get(keyText(value))
+    const isShown = (op: Put) =>
+      this.state.writes.get(op.key) === op && equalBytes(op.value.subarray(startOf(op)), value)
+    return this.byValue
+      .get(crc32c(value))
+      ?.filter(({ op }) => isShown(op))
+      .at(-1)?.call
   }
 
   /** Takes over the first steps of a preview of the same state, and returns how many. */

@@ -204,11 +204,12 @@ export class Bases {
       if (entries instanceof Promise) fetched.set(keys[0]!, entries)
       return entries
     }
+    const { hasData } = this
     const reading = runs.map(async run => {
       const [shown] = run.filter(call => wanted.has(call)).map(call => call.edit!.takeShown())
-      const stored = this.hasData ? await run[0]!.edit!.read(entriesOf).catch(unknown) : undefined
+      const stored = hasData ? await run[0]!.edit!.read(entriesOf).catch(unknown) : undefined
       // What the page has shown before a pending insert may have been deleted since.
-      const isCreated = this.hasData && !hasBase(run[0]!.mutator)
+      const isCreated = hasData && !hasBase(run[0]!.mutator)
       const first = stored ?? run[0]!.defaults.base.document ?? (isCreated ? undefined : await shown?.().catch(unknown))
       let document = first
       for (const call of run) {

@@ -1,5 +1,5 @@
 /** A waiting draft runs again only if something that it has read has changed. */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import type { Space, Transaction } from '../../../src/api/types.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -195,4 +195,24 @@ it('a mutator that reads for update is previewed, and locks nothing meanwhile', 
   connect()
   await draft.committed
   expect(await db.get('n')).toBe(2)
+})
+
+it('the bases of a burst ask for the status of the core as often as that of one draft', async () => {
+  const { db, core } = await counting()
+  await db.collections.rows.insertMany(upTo(40).map(id => ({ id, group: 0, rank: 0 })))
+  const status = vi.spyOn(core, 'statusSnapshot')
+  const callsFor = async (count: number): Promise<number> => {
+    status.mockClear()
+    await Promise.all(upTo(count).map(id => db.draft.rows.update(id, { rank: count }).kept))
+    return status.mock.calls.length
+  }
+  expect(await callsFor(40)).toBe(await callsFor(1))
+})
+
+it('a document has the draft that is shown, also if a covered one has written the same', async () => {
+  const { db } = await counting()
+  const drafts = [0, 1, 0].map(rank => db.draft.rows.put({ id: 1, group: 0, rank }))
+  const [row] = await db.collections.rows.live().ready
+  expect(db.draftOf(row)?.id).toBe(drafts[2]!.id)
+  expect(db.draftOf({ ...row, rank: 1 })).toBeUndefined()
 })
