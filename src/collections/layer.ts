@@ -81,7 +81,7 @@ export function layerOf<C extends CollectionDefinitions>(
         migrated: memories.of(access.name, one.name),
         beside: name => definitions.find(other => other.name === name),
         isOfGuest: !builds,
-        sliced: () => sliced(access.core),
+        sliced: total => sliced(access.core, total),
         hasLoaded: access.isPreview ? access.core.hasLoaded : undefined,
         edited: { name: one.name, key: one.key, updated: (document, change) => updatedAtOnce(one, document, change) },
         recent: access.name === '' && !access.isPreview ? recent : undefined,

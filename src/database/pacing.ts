@@ -19,16 +19,21 @@ export interface Patience {
 
 const sliceMs = 12
 const stepsUnmeasured = 32
+/** The work before and after a loop of more steps, such as packing a write, fills a slice. */
+const longSteps = 1024
 
-/** Returns a function for each step of a long loop, which awaits its result if there is one. */
-export function sliced(core: Pick<Data, 'clock' | 'nextTurn'>): () => Promise<void> | undefined {
+/** Returns a function for each of `total` steps. The loop awaits its result, if there is one. */
+export function sliced(core: Pick<Data, 'clock' | 'nextTurn'>, total: number): () => Promise<void> | undefined {
   let steps = 0
   let beganMs = core.clock.now()
   const begin = (): void => {
     beganMs = core.clock.now()
   }
-  return () =>
-    ++steps % stepsUnmeasured > 0 || core.clock.now() - beganMs < sliceMs ? undefined : core.nextTurn?.().then(begin)
+  return () => {
+    const isAtEdge = ++steps % total < 2 && total > longSteps
+    const isDue = isAtEdge || (steps % stepsUnmeasured === 0 && core.clock.now() - beganMs >= sliceMs)
+    return isDue ? core.nextTurn?.().then(begin) : undefined
+  }
 }
 
 /** By default, a guest gains ten requests in this time, which is enough for a batch. */

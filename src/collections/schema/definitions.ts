@@ -34,7 +34,7 @@ export interface Definition {
   /** A host limits the requests of its queries. */
   readonly isOfGuest?: boolean
   /** Paces a write of many documents. See `sliced`. */
-  readonly sliced?: () => () => Promise<void> | undefined
+  readonly sliced?: (total: number) => () => Promise<void> | undefined
   /** Only in previews. */
   readonly hasLoaded?: Data['hasLoaded']
   /**

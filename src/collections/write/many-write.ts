@@ -82,7 +82,7 @@ export class ManyWrite {
     this.definition = definition
     this.many = many
     this.call = call
-    this.step = definition.sliced?.()
+    this.step = definition.sliced?.(many.edits.length)
   }
 
   /** @throws The error of the first document that fails, and the errors of the target. */

@@ -102,6 +102,9 @@ it('a write of many documents gives the page a turn whenever it has worked for s
   expect(await list.updateMany({}, raise)).toEqual({ count: 500 })
   expect(Math.max(worked, ...slices)).toBeLessThanOrEqual(64)
   expect(await list.count({ index: 'at', gte: 1000 })).toBe(500)
+  slices.length = 0
+  await list.insertMany(Array.from({ length: 1500 }, (_, at) => ({ id: 500 + at, at })))
+  expect(slices, 'after the schema has run, and before the write is packed').toHaveLength(2)
 })
 
 it('documents are counted where they are, each once, however many there are', async () => {
