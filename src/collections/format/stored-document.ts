@@ -3,7 +3,7 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { gapsIn, leaveGaps } from '../../core-ports/encoding/blobs.ts'
-import { encodeHead, headOf } from '../../core-ports/encoding/document-head.ts'
+import { encodeHead, headOf, versioned } from '../../core-ports/encoding/document-head.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import type { EntryReader } from '../../core-ports/entries.ts'
@@ -31,7 +31,10 @@ export function encodeDocument(document: Fields, { name, version }: Declared): U
 
 const headIn = ({ bytes, valueFrom, valueTo }: StoredBytes) => headOf(bytes, valueFrom, valueTo)
 
-export const schemaVersionOf = (stored: StoredBytes): number => headIn(stored).version
+/** Most documents have no head, and need no object for it. */
+const hasHead = ({ bytes, valueFrom }: StoredBytes): boolean => bytes[valueFrom] === versioned
+
+export const schemaVersionOf = (stored: StoredBytes): number => (hasHead(stored) ? headIn(stored).version : 1)
 
 /**
  * Decodes the fields as they are stored, from which all clients compute its index entries.
@@ -39,11 +42,11 @@ export const schemaVersionOf = (stored: StoredBytes): number => headIn(stored).v
  */
 export function storedFields(stored: StoredBytes, name: string): Fields {
   if (stored.fields !== undefined) return stored.fields
-  const decoded = decodeValue(stored.bytes, headIn(stored).from, stored.valueTo)
+  const decoded = decodeValue(stored.bytes, hasHead(stored) ? headIn(stored).from : stored.valueFrom, stored.valueTo)
   if (decoded.ok) return decoded.value as Fields
   const { code, message } = decoded.error
   throw new HarmonyError(code, `a document of "${name}": ${message}`)
 }
 
 /** Whether the document was written with an older schema version than this one. */
-export const isOutdated = (stored: StoredBytes, { version }: Declared): boolean => headIn(stored).version < version
+export const isOutdated = (stored: StoredBytes, { version }: Declared): boolean => schemaVersionOf(stored) < version

@@ -19,7 +19,11 @@ export function documentOf(stored: StoredBytes, definition: Definition): Fields 
   const fields = storedFields(stored, definition.name)
   noteRead(stored, fields, definition)
   const edited = definition.recent?.isStarted ? definition.edited : undefined
-  if (!isOutdated(stored, definition)) return noteCollection(fields, edited)
+  return isOutdated(stored, definition) ? upToDate(stored, fields, definition, edited) : noteCollection(fields, edited)
+}
+
+/** A function of its own, because its closures would cost each call of `documentOf` an object. */
+function upToDate(stored: StoredBytes, fields: Fields, definition: Definition, edited: Definition['edited']) {
   const from = schemaVersionOf(stored)
   const migrate = (): Promise<Fields> => migrated(fields, from, definition)
   const found = definition.migrated?.recall(stored, fields, migrate) ?? migrate()

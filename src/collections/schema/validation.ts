@@ -41,15 +41,31 @@ function refuseOperator(operator: Operator): never {
 }
 
 /** The schema gets a copy, because a transform may change its argument. */
-const answerOf = ({ schema }: Definition, given: unknown): Steps<StandardSchemaV1.Result<unknown>> =>
-  awaited(schema['~standard'].validate(copyOf(given, refuseOperator)))
+const answerOf = ({ schema }: Definition, given: unknown): Soon<Answer> =>
+  schema['~standard'].validate(copyOf(given, refuseOperator))
+
+type Answer = StandardSchemaV1.Result<unknown>
 
 /**
  * Returns what the schema makes of an input. Fields may have the value `undefined`.
  * @throws VALIDATION, with `issues`, and what the schema throws.
  */
 export function* validated(definition: Definition, given: unknown): Steps<Fields> {
-  const result = yield* answerOf(definition, given)
+  const answer = answerOf(definition, given)
+  return outputIn(
+    definition,
+    (typeof fieldThen(answer) === 'function' ? yield answer as Promise<Answer> : answer) as Answer,
+  )
+}
+
+/** As `validated`. For many small documents, generators would cost as much as the schema. */
+export function validatedSoon(definition: Definition, given: unknown): Soon<Fields> {
+  const answer = answerOf(definition, given)
+  if (typeof fieldThen(answer) !== 'function') return outputIn(definition, answer as Answer)
+  return Promise.resolve(answer).then(result => outputIn(definition, result))
+}
+
+function outputIn(definition: Definition, result: Answer): Fields {
   if (result.issues !== undefined) throw invalidDocument(definition.name, Array.from(result.issues, issueOf))
   if (isRecord(result.value)) return result.value
   const message = `a document must be a plain object, not ${shown(result.value)}`
@@ -65,7 +81,7 @@ export interface Probed {
 /** Runs the schema to learn how it behaves. It may throw, because no caller gave it this input. */
 export function* probed(definition: Definition, input: unknown): Steps<Probed> {
   try {
-    const result = yield* answerOf(definition, input)
+    const result = yield* awaited(answerOf(definition, input))
     if (result.issues === undefined) return { made: isRecord(result.value) ? result.value : undefined, messages: [] }
     return { made: undefined, messages: Array.from(result.issues, ({ message }) => message) }
   } catch {

@@ -16,7 +16,15 @@ import { type DefaultsIn, validatedChange, validatedWithDefaults } from '../sche
 import type { Definition } from '../schema/definitions.ts'
 import { takenChange } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
-import { awaited, carriedOut, invalidDocument, type Soon, type Steps, validated } from '../schema/validation.ts'
+import {
+  awaited,
+  carriedOut,
+  invalidDocument,
+  type Soon,
+  type Steps,
+  validated,
+  validatedSoon,
+} from '../schema/validation.ts'
 
 type Compute = (stored: Fields) => unknown
 
@@ -43,15 +51,19 @@ export interface Edit {
 }
 
 /** @throws VALIDATION. The edit throws EXISTS. */
-export const insertOf = (definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> =>
-  carriedOut(inserting(definition, input, defaults))
-
-function* inserting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
+export function insertOf(definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> {
   assertNoRow(definition, input)
   const given = defaults === undefined ? input : copyOf(input)
-  const document = withoutUndefined(
-    yield* defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, given, defaults),
-  )
+  const made =
+    defaults === undefined
+      ? validatedSoon(definition, given)
+      : carriedOut(validatedWithDefaults(definition, given, defaults))
+  if (made instanceof Promise) return made.then(output => inserting(definition, given, output, defaults))
+  return inserting(definition, given, made, defaults)
+}
+
+function inserting(definition: Definition, given: unknown, made: Fields, defaults: DefaultsIn | undefined): Edit {
+  const document = withoutUndefined(made)
   defaults?.defaults.author?.onWrite(definition.name, given, document)
   warnOfStripped(definition, given, document)
   return insertedOf(definition, document, defaults)

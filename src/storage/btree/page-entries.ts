@@ -182,7 +182,7 @@ export class PageEntries {
         const gained = places[place + prefixWord]! + prefix
         for (let i = 0; i < -lost; i++) buffer[heap + keyAt + i] = buffer[gained + i]!
       }
-      view.setUint32(slot, hintOf(buffer, heap + keyAt, heap + keyAt + (head & 0x7fff)), true)
+      view.setInt32(slot, hintOf(buffer, heap + keyAt, heap + keyAt + (head & 0x7fff)), true)
       view.setUint16(slot + 4, heap, true)
     }
     buffer.fill(0, slot, heap)

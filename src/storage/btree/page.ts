@@ -42,6 +42,8 @@ export const pageHeaderBytes = 24
 export const slotBytes = 6
 export const longFlag = 0x8000
 
+/** With this bit flipped, signed hints have the order of unsigned ones. */
+const signBit = 1 << 31
 const noBytes = new Uint8Array(0)
 
 /** Compares `key` after its local part with the rest of the key of a long cell. */
@@ -230,13 +232,13 @@ export class Pages {
       if (order !== 0) return order < 0 ? ~0 : ~count
     }
     // Use only the local part: hints do not cover a key's rest.
-    const probe = hintOf(key, prefix, Math.min(key.length, this.keyInlineMax))
+    const probe = hintOf(key, prefix, Math.min(key.length, this.keyInlineMax)) ^ signBit
     const slots = base + pageHeaderBytes
     let low = 0
     let high = count
     while (low < high) {
       const middle = (low + high) >>> 1
-      const hint = view.getUint32(slots + slotBytes * middle, true)
+      const hint = view.getInt32(slots + slotBytes * middle, true) ^ signBit
       if (hint < probe) low = middle + 1
       else if (hint > probe) high = middle
       else {
@@ -346,7 +348,7 @@ export class Pages {
     const at = this.heap(base) - this.bytesFor(base, cell)
     view.setUint32(base + 12, at, true)
     const slotAt = base + pageHeaderBytes + slotBytes * slot
-    view.setUint32(slotAt, hintOf(cell.key, prefix, cell.local), true)
+    view.setInt32(slotAt, hintOf(cell.key, prefix, cell.local), true)
     view.setUint16(slotAt + 4, at, true)
     let to = base + at
     view.setUint16(to, suffix | (cell.long ? longFlag : 0), true)
@@ -373,15 +375,15 @@ export class Pages {
   }
 }
 
-/** The hint for bytes[from, to). */
+/** The hint for bytes[from, to), as a signed number: larger ones would be allocated on the heap. */
 export function hintOf(bytes: Uint8Array, from: number, to: number): number {
   const length = to - from
   if (length >= 4) {
-    return ((bytes[from]! << 24) | (bytes[from + 1]! << 16) | (bytes[from + 2]! << 8) | bytes[from + 3]!) >>> 0
+    return (bytes[from]! << 24) | (bytes[from + 1]! << 16) | (bytes[from + 2]! << 8) | bytes[from + 3]!
   }
   let hint = 0
   for (let i = 0; i < 4; i++) hint = (hint << 8) | (i < length ? bytes[from + i]! : 0)
-  return hint >>> 0
+  return hint
 }
 
 export function emptyCell(): Cell {

@@ -261,7 +261,7 @@ export class TreeVerification {
         return `the key of slot ${slot} is cut at the wrong place`
       }
       const suffix = cell + 2 + pages.fixedBytes(base, pages.isLong(cell))
-      const hint = hintOf(pages.bytes, suffix, suffix + local - prefix)
+      const hint = hintOf(pages.bytes, suffix, suffix + local - prefix) >>> 0
       if (pages.view.getUint32(base + pageHeaderBytes + slotBytes * slot, true) !== hint)
         return `the hint of slot ${slot} is wrong`
       cells.push([from, length])

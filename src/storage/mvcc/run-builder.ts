@@ -232,7 +232,7 @@ export class RunBuilder {
         view.setUint32(heap + 8, chain, true)
         copyInto(bytes, heap + 12, rows, from, from + suffix)
       }
-      view.setUint32(slot, hintOf(rows, from, from + suffix), true)
+      view.setInt32(slot, hintOf(rows, from, from + suffix), true)
       view.setUint16(slot + 4, heap, true)
       slot += slotBytes
     }
