@@ -78,7 +78,7 @@ export function draftedArgument(
     ...(previewed.length > 0 && { previewed }),
     ...(defaulted.length > 0 && { defaulted }),
   }
-  assertChange(definition, first, given, names['variants'] as Variant[] | undefined)
+  assertChange(definition, first, given, () => seen(first), names['variants'] as Variant[] | undefined)
   warnOfStripped(definition, withoutOperators(given))
   const argument = packOperators({ version, id: first, change, names })
   const inputs = Object.keys(withoutOperators(output)).map(field => [field, given[field]])
@@ -117,6 +117,7 @@ function assertChange(
   { name, key, schema }: Definition,
   id: unknown,
   change: Fields,
+  seen: () => Fields | undefined,
   variants: readonly Variant[] = [],
 ): void {
   if (change[key] !== undefined && !equalBytes(encodeId(change[key], key), encodeId(id, key))) {
@@ -126,7 +127,7 @@ function assertChange(
   // Without its tag, a union may judge the change by another variant than the stored one.
   const undecided = new Set(variants.map(([place]) => place[0]))
   const isUndecided = (field: unknown): boolean => undecided.has(undefined) || undecided.has(`${field}`)
-  if (undecided.size > 0) assertSomeVariantTakes({ name, schema }, change, isUndecided)
+  if (undecided.size > 0) assertSomeVariantTakes({ name, schema }, change, seen, isUndecided)
   if (undecided.has(undefined)) return
   // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
   const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(operandsOf(change))), [key]: Symbol() })
@@ -138,18 +139,23 @@ function assertChange(
   if (issues.length > 0) throw invalidDocument(name, issues)
 }
 
-/** A tab that lacks a field cannot check its value. The call refuses one that no variant takes. */
+/**
+ * A tab that lacks a field cannot check its value. The call refuses one that no variant takes,
+ * unless the variant that the page has seen strips that field.
+ */
 function assertSomeVariantTakes(
   definition: Pick<Definition, 'name' | 'schema'>,
   change: Fields,
+  seen: () => Fields | undefined,
   isUndecided: (field: unknown) => boolean,
 ): void {
   const known = merged({}, change)
   mapChange(change, (value, path) => {
     if ((path.length === 1 && !isUndecided(path[0])) || value === undefined || isOperator(value)) return
-    const schemas = fieldsOf(definition).schemasAt(path, known)
-    const issues = schemas.map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
-    if (issues.length > 0 && !issues.includes(undefined) && !fieldsOf(definition).mayPass(path, known))
+    const tree = fieldsOf(definition)
+    const issues = tree.schemasAt(path, known).map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
+    if (issues.length === 0 || issues.includes(undefined) || tree.mayPass(path, known)) return
+    if (!tree.strips([], path[0]!, merged(seen(), change), 'every'))
       throw invalidDocument(definition.name, [
         { message: issues[0]!.message, path: [...path, ...issueOf(issues[0]!).path] },
       ])

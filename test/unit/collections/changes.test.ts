@@ -441,6 +441,22 @@ it('the call of a draft refuses a patched value that no variant takes', () => {
   expect(() => drafted(validators.zod.block, { body: patch({ text: 1 }) })).toThrow('body.text')
 })
 
+it('a draft may pass any value for a field that the shown variant lacks, as a form does', async () => {
+  const schema = z.discriminatedUnion('kind', [
+    z.object({ id: z.string(), kind: z.literal('note'), title: z.string() }),
+    z.object({ id: z.string(), kind: z.literal('link'), title: z.string(), url: z.url() }),
+  ])
+  const { db, connect } = await (await offlineDevice({ rows: collection({ schema, key: 'id' }) }, {}))()
+  await db.collections.rows.put({ id: 'a', kind: 'note', title: 'old' })
+  await db.collections.rows.put({ id: 'b', kind: 'link', title: 'old', url: 'https://example.com' })
+  await db.collections.rows.live().ready
+  connect()
+  const form = { title: 'new', url: '' }
+  await db.draft.rows.update('a', form).committed
+  expect(await db.collections.rows.get('a')).toEqual({ id: 'a', kind: 'note', title: 'new' })
+  for (const id of ['b', 'unseen']) expect(() => db.draft.rows.update(id, form)).toThrow('url')
+})
+
 it('without migrate, an older arrayRemove of a whole element that is gone succeeds', async () => {
   const schema = z.object({ id: z.string(), list: z.array(z.object({ name: z.string() })) })
   for (const list of [[], [{ name: 'b' }]]) {
