@@ -3,6 +3,7 @@
  * Otherwise the browser learns of those files only when the app's script runs.
  */
 import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import type { HtmlTagDescriptor, Plugin, ResolvedConfig, Rollup } from 'vite'
 import { type OpenCall, openCallsOf } from './open-calls.ts'
 import { browserFile, chunksOf, chunkWith, withImports, workerIn } from './package-files.ts'
@@ -28,6 +29,18 @@ function partsFor(options: readonly string[]): string[] {
   return Object.entries(needed).flatMap(([part, isNeeded]) => (isNeeded ? part : []))
 }
 
+/**
+ * What Vite has put before the names of the page's scripts. It may be relative, or of another
+ * origin. If the page's own chunk only imports, Vite names the imported ones in its place.
+ */
+function baseIn(html: string, loaded: readonly Rollup.OutputChunk[]): string | undefined {
+  for (const [, address] of html.matchAll(/<script [^>]*type="module" crossorigin src="([^"]+)"/g)) {
+    const chunk = loaded.find(({ fileName }) => address!.endsWith(`/${fileName}`))
+    if (chunk !== undefined) return address!.slice(0, -chunk.fileName.length)
+  }
+  return undefined
+}
+
 export function earlyLoadingPlugin(): Plugin {
   let config: ResolvedConfig
   let calls: readonly OpenCall[] = []
@@ -51,17 +64,18 @@ export function earlyLoadingPlugin(): Plugin {
       const isNeeded = optionsIn(withImports(bundle, pages)).some(runsWorker) && workerIn(bundle, config.root)
       // A file, because a Content Security Policy may forbid scripts in the page.
       const name = 'early-start.js'
+      const file = browserFile(name)
+      // An app's `assetFileNames` may rely on it.
+      const originalFileName = posix.relative(config.root, file)
       starter = isNeeded
-        ? this.getFileName(this.emitFile({ type: 'asset', name, source: readFileSync(browserFile(name)) }))
+        ? this.getFileName(this.emitFile({ type: 'asset', name, originalFileName, source: readFileSync(file) }))
         : undefined
     },
     transformIndexHtml(html, { bundle, chunk }) {
       if (bundle === undefined || chunk === undefined) return []
       const loaded = withImports(bundle, [chunk])
       const options = optionsIn(loaded)
-      // Vite has chosen the addresses, which may be relative, or of another origin.
-      const addresses = Array.from(html.matchAll(/<script type="module" [^>]*src="([^"]+)"/g), match => match[1]!)
-      const base = addresses.find(one => one.endsWith(chunk.fileName))?.slice(0, -chunk.fileName.length)
+      const base = baseIn(html, loaded)
       if (base === undefined || options.length === 0) return []
       const sorts = loaded.some(({ code }) => /\balphabetical\s*:/.test(code))
       const parts = [...options.flatMap(partsFor), ...(sorts ? ['text-rules'] : [])]

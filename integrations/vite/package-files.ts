@@ -32,9 +32,10 @@ export function withImports(bundle: Rollup.OutputBundle, chunks: readonly Rollup
 }
 
 /** Undefined if the app has no worker, or has had it inlined. */
-export const workerIn = (bundle: Rollup.OutputBundle, root: string): string | undefined =>
+export const workerIn = (bundle: Rollup.OutputBundle, root: string, file = workerFile()): string | undefined =>
   Object.values(bundle).find(
     one =>
       one.type === 'asset' &&
-      one.originalFileNames?.some(name => posix.resolve(root, name) === posix.resolve(root, workerFile())),
+      // On Windows, a name is absolute if its file is on another drive.
+      one.originalFileNames?.some(name => [name, posix.join(root, name)].includes(file)),
   )?.fileName
