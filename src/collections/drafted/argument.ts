@@ -141,7 +141,7 @@ function assertChange(
 
 /**
  * A tab that lacks a field cannot check its value. The call refuses one that no variant takes,
- * unless the variant that the page has seen strips that field.
+ * unless the document may be of a variant that strips the field.
  */
 function assertSomeVariantTakes(
   definition: Pick<Definition, 'name' | 'schema'>,
@@ -155,7 +155,7 @@ function assertSomeVariantTakes(
     const tree = fieldsOf(definition)
     const issues = tree.schemasAt(path, known).map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
     if (issues.length === 0 || issues.includes(undefined) || tree.mayPass(path, known)) return
-    if (!tree.strips([], path[0]!, merged(seen(), change), 'every'))
+    if (!tree.strips([], path[0]!, merged(seen(), change), 'some'))
       throw invalidDocument(definition.name, [
         { message: issues[0]!.message, path: [...path, ...issueOf(issues[0]!).path] },
       ])

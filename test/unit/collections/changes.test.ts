@@ -454,7 +454,8 @@ it('a draft may pass any value for a field that the shown variant lacks, as a fo
   const form = { title: 'new', url: '' }
   await db.draft.rows.update('a', form).committed
   expect(await db.collections.rows.get('a')).toEqual({ id: 'a', kind: 'note', title: 'new' })
-  for (const id of ['b', 'unseen']) expect(() => db.draft.rows.update(id, form)).toThrow('url')
+  expect(() => db.draft.rows.update('b', form)).toThrow('url')
+  expect(db.draft.rows.update('unseen', form).mutator).toBe('draft.rows.update')
 })
 
 it('without migrate, an older arrayRemove of a whole element that is gone succeeds', async () => {

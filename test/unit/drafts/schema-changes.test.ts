@@ -71,9 +71,10 @@ const joined = releasesOf(migrations['a join']!)
 const ab = { first: 'A', last: 'B' }
 
 test('D11 `undefined` leaves a field with a default alone after a refused `null`', async () => {
-  const variant = (kind: string) => z.object({ id: z.string(), kind: z.literal(kind), size: z.number().default(1) })
-  // Without its tag, the call cannot check the change.
-  const schema = z.discriminatedUnion('kind', [variant('box'), variant('dot')])
+  const box = z.object({ id: z.string(), kind: z.literal('box'), size: z.number().default(1) })
+  // Another variant takes `null`, so only the run refuses it.
+  const dot = box.extend({ kind: z.literal('dot'), size: z.number().nullable().default(1) })
+  const schema = z.discriminatedUnion('kind', [box, dot])
   const releases = [rowsWith(schema), rowsWith(schema, { version: 2, migrate: (old: Old) => old })] as const
   const { rows, upgrade } = await deviceWith(releases, { kind: 'box', size: 5 })
   rows.update('a', { size: null } as Row)
