@@ -19,6 +19,7 @@ import { Replica } from '../../src/sync/replica/replica.ts'
 import type { MemberLimits } from '../../src/sync/rules/limits.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { resultRows } from '../../src/sync/server/call-results.ts'
+import { runDrained } from './drained-run.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const roundTripMs = 100
@@ -123,7 +124,7 @@ async function scene(more: Partial<Rules>) {
 
 async function play<T>(run: (given: Awaited<ReturnType<typeof scene>>) => Promise<T>, rules: Partial<Rules> = {}) {
   const made = await scene(rules)
-  return made.cluster.run(() => run(made), 600_000)
+  return runDrained(made.cluster, run(made), 600_000)
 }
 
 it.each(['draft', 'collections'] as const)('round trips until another device shows edits of db.%s', way =>

@@ -7,6 +7,7 @@ import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { room } from '../../released/app.ts'
+import { runDrained } from '../drained-run.ts'
 import { GuestWorld } from '../guest-world.ts'
 import { ofTab } from '../member-run.ts'
 import type { Build } from '../mixed-builds.ts'
@@ -55,19 +56,8 @@ export class Site {
     this.build = build
   }
 
-  /** Unlike `cluster.run`, this lets no virtual time pass while promises can still continue. */
-  async run(work: Promise<void>): Promise<void> {
-    let isOver = false
-    const end = (): void => {
-      isOver = true
-    }
-    work.then(end, end)
-    await new Promise(setImmediate)
-    while (!isOver) {
-      if (this.cluster.nowMs > caseMsMax || !this.cluster.world.step()) throw new Error('a call is never answered')
-      await new Promise(process.nextTick)
-    }
-    return work
+  run(work: Promise<void>): Promise<void> {
+    return runDrained(this.cluster, work, caseMsMax)
   }
 
   /** Lets a commit or a draft reach every screen. */
