@@ -13,7 +13,6 @@ import { errorToRecord, HarmonyError } from '../base/errors.ts'
 import { type MethodName, methods } from '../core-ports/methods.ts'
 import { buffersOf } from '../core-ports/pack.ts'
 import type { Core, CoreJoin, StatusSnapshot } from '../core-ports/ports.ts'
-import type { Cancel } from '../platform.ts'
 import { Gathered } from './gathered.ts'
 import { Holdings } from './holdings.ts'
 import {
@@ -44,8 +43,6 @@ import { signalingBehind } from './signaling.ts'
 
 /** Limit for events queued for a busy client. The oldest are dropped. */
 const eventsMax = 1000
-/** After so many pushes in a row that tell only of commits, the next ones keep this distance. */
-const burst = { pushes: 32, restMs: 50 } as const
 
 export interface ServeOptions {
   /** What the client needs to know about the core. Must be structured-clonable. */
@@ -240,22 +237,10 @@ class Service {
 
 const closedClient = (): HarmonyError => new HarmonyError('CLOSED', 'this client of the database was closed')
 
-interface Sent {
-  readonly timeline: string
-  readonly room: KnownRoom | undefined
-  /** The status of the cluster without the position of the log. */
-  readonly standing: string
-  readonly atMs: number
-  /** How many pushes came shortly before it, with the same standing. */
-  readonly inRow: number
-}
-
 /**
  * Sends one push at a time. Later changes are merged into the next one. Two kinds of news do not
  * wait. A client that was busy must not get answers before it learns of another cluster, because
  * its next call would name the former one. And it must know the room before the holder ends.
- *
- * A push costs both threads as much as a small write. So a long run of commits gets few of them.
  */
 class Pusher {
   private readonly opened: OpenedCore
@@ -265,8 +250,7 @@ class Pusher {
   private events: PushedEvent[] = []
   private isUnderWay = false
   private isScheduled = false
-  private cancelRest: Cancel | undefined
-  private sent: Sent | undefined
+  private sent: { readonly timeline: string; readonly room: KnownRoom | undefined } | undefined
 
   constructor(opened: OpenedCore, port: RpcPort) {
     this.opened = opened
@@ -298,7 +282,6 @@ class Pusher {
 
   stop(): void {
     for (const stop of this.stops) stop()
-    this.cancelRest?.()
     this.latest = undefined
     this.events = []
   }
@@ -317,18 +300,8 @@ class Pusher {
     const mirror = latest ?? this.opened.core.statusSnapshot()
     const { timeline = mirror.cluster.clusterId } = mirror
     const room = this.opened.room?.known
-    const mayWait = timeline === sent?.timeline && room === sent.room
-    if (this.isUnderWay && mayWait) return
-    const { clock } = this.opened.core
-    const atMs = clock.now()
-    const standing = JSON.stringify({ ...mirror.cluster, commitIndex: 0, appliedIndex: 0, lastIndex: 0, lag: 0 })
-    const isRun = mayWait && events.length === 0 && standing === sent.standing && atMs < sent.atMs + 2 * burst.restMs
-    this.cancelRest?.()
-    if (isRun && sent.inRow >= burst.pushes && atMs < sent.atMs + burst.restMs) {
-      this.cancelRest = clock.after(sent.atMs + burst.restMs - atMs, () => this.schedule())
-      return
-    }
-    this.sent = { timeline, room, standing, atMs, inRow: isRun ? sent.inRow + 1 : 0 }
+    if (this.isUnderWay && timeline === sent?.timeline && room === sent.room) return
+    this.sent = { timeline, room }
     this.latest = undefined
     this.events = []
     this.isUnderWay = true

@@ -360,34 +360,6 @@ describe('RPC2 pushed state', () => {
     expect(seen.at(-1)).toEqual(core.statusSnapshot())
   })
 
-  test('rests in a long run of commits, but not before other news, and ends with the last state', async () => {
-    let nowMs = 0
-    const timers = new Set<() => void>()
-    const after = (_: number, run: () => void) => {
-      timers.add(run)
-      return () => void timers.delete(run)
-    }
-    const core = new MemoryCore()
-    Object.defineProperty(core, 'clock', { value: { ...testClock, now: () => nowMs, after } })
-    const { remote, near } = await connected(core)
-    let pushes = 0
-    near.addEventListener('message', ({ data }) => isPush(data) && pushes++)
-    const commit = async (key: number) => {
-      await remote.write({ ...write, ops: [{ ...put.ops[0], key: Uint8Array.of(0x51, key) }] })
-      // Each push is acknowledged before the next commit.
-      for (let trips = 0; trips < 2; trips++) await remote.nextTurn!()
-    }
-    for (let key = 0; key < 60; key++) await commit(key)
-    expect(pushes).toBeLessThan(34)
-    nowMs += 50
-    for (const run of [...timers]) run()
-    await expect.poll(() => remote.statusSnapshot().status.storage.keys).toBe(60)
-    await commit(60)
-    expect(remote.statusSnapshot().status.storage.keys).toBe(60)
-    core.partition(true)
-    await expect.poll(() => remote.statusSnapshot()).toEqual(core.statusSnapshot())
-  })
-
   test('events arrive in order, errors as errors, the early ones too', async () => {
     const core = new MemoryCore()
     const { remote } = await connected(core)
