@@ -154,7 +154,8 @@ export class ManyWrite {
     const deferred = new Map<number, () => Promise<void> | undefined>()
     for (const { id, kind, decide } of this.many.edits) {
       const pause = this.step?.()
-      if (pause !== undefined) await call.awaited(pause)
+      // Not `call.awaited`, whose timer lacks the time that a large write or a unique check adds.
+      if (pause !== undefined) await pause
       let planned: Planned | Uint8Array | undefined
       let stored: StoredDocument | undefined
       try {

@@ -159,6 +159,27 @@ it('K18 writes share one read of the documents, which the default timeout does n
   expect(await states()).toEqual(['building'])
 })
 
+it('K18 the default timeout does not count that read for a write that gives the page turns', async () => {
+  await insertWithoutIndex()
+  let scans = 0
+  const timers = new Set<() => void>()
+  const after = (_: number, run: () => void) => {
+    timers.add(run)
+    return () => void timers.delete(run)
+  }
+  const slowScan = (): void => {
+    scans++
+    for (const run of [...timers]) if (timers.delete(run)) run()
+  }
+  const clock = withTimeouts(core.clock, { now: () => scans * 60_000, after })
+  const nextTurn = () => new Promise<void>(resolve => void core.clock.after(2, resolve))
+  const base = withoutBuild(slowScan, clock)
+  const people = open(new Proxy(base, { get: (_, name: keyof Core) => (name === 'nextTurn' ? nextTurn : base[name]) }))
+  const added = Array.from({ length: 1100 }, (_, n) => ({ id: -1 - n, mail: `new ${n}` }))
+  expect(await people.insertMany(added)).toHaveLength(1100)
+  expect(scans).toBeGreaterThan(0)
+})
+
 it('K18 only a write of a new value waits, and no longer than its timeoutMs', async () => {
   await insertWithoutIndex()
   const people = open(withoutBuild(() => new Promise(() => {})))
