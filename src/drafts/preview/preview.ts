@@ -110,7 +110,7 @@ export class Preview {
   /** Pending saves of defaults, which must be stored before they are shown. */
   private readonly saving: Promise<void>[] = []
   private db: Pick<Database, 'transaction'> | undefined
-  /** The puts by the checksums of their values. Made when it is first needed. */
+  /** The puts that are shown, by the checksums of their values. Made when it is first needed. */
   private byValue: Map<number, { readonly call: Call; readonly op: Put }[]> | undefined
   private byCreated: Map<string, Step> | undefined
   private readonly byPut = new Map<string, Call>()
@@ -186,7 +186,7 @@ export class Preview {
       this.byValue = new Map()
       for (const { call, ops } of this.steps) {
         for (const op of ops) {
-          if (op.type !== 'put') continue
+          if (op.type !== 'put' || this.state.writes.get(op.key) !== op) continue
           const checksum = crc32c(op.value, 0, startOf(op))
           const alike = this.byValue.get(checksum)
           if (alike === undefined) this.byValue.set(checksum, [{ call, op }])
@@ -194,12 +194,8 @@ export class Preview {
         }
       }
     }
-    const isShown = (op: Put) =>
-      this.state.writes.get(op.key) === op && equalBytes(op.value.subarray(startOf(op)), value)
-    return this.byValue
-      .get(crc32c(value))
-      ?.filter(({ op }) => isShown(op))
-      .at(-1)?.call
+    const alike = this.byValue.get(crc32c(value))
+    return alike?.findLast(({ op }) => equalBytes(op.value.subarray(startOf(op)), value))?.call
   }
 
   /** Takes over the first steps of a preview of the same state, and returns how many. */

@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import type { Space, Transaction } from '../../../src/api/types.ts'
+import { accelerateChecksums, crc32cInScript } from '../../../src/base/checksum.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { seedsOf } from '../../support/seeds.ts'
@@ -215,4 +216,20 @@ it('a document has the draft that is shown, also if a covered one has written th
   const [row] = await db.collections.rows.live().ready
   expect(db.draftOf(row)?.id).toBe(drafts[2]!.id)
   expect(db.draftOf({ ...row, rank: 1 })).toBeUndefined()
+})
+
+it('a frame reads only the last of many drafts of a long text', async () => {
+  const notes = collection({ schema: z.object({ id: z.number(), text: z.string() }), key: 'id' })
+  const { db } = await (await offlineDevice({ notes }, {}))()
+  const list = db.collections.notes.live()
+  const type = async (length: number) => {
+    const { kept } = db.draft.notes.put({ id: 1, text: 'x'.repeat(length) })
+    await Promise.all([kept, shownBy(list, ([note]) => note?.text.length === length && !!db.draftOf(note))])
+  }
+  for (const n of upTo(40)) await type(1000 + n)
+  const checksum = vi.fn(crc32cInScript)
+  accelerateChecksums(checksum)
+  onTestFinished(() => accelerateChecksums(crc32cInScript))
+  await type(1040)
+  expect(checksum.mock.calls.length).toBeLessThan(20)
 })
