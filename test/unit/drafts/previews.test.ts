@@ -1,10 +1,12 @@
 /** A waiting draft runs again only if something that it has read has changed. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
+import { nodeWebAssembly } from '../../../platform/node/host.ts'
 import type { Space, Transaction } from '../../../src/api/types.ts'
-import { accelerateChecksums, crc32cInScript } from '../../../src/base/checksum.ts'
+import { accelerateChecksums } from '../../../src/base/checksum.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
+import { createPageCodec } from '../../../src/storage/page-file/page-codec.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { offlineDevice, shownBy } from './device.ts'
 
@@ -227,9 +229,10 @@ it('a frame reads only the last of many drafts of a long text', async () => {
     await Promise.all([kept, shownBy(list, ([note]) => note?.text.length === length && !!db.draftOf(note))])
   }
   for (const n of upTo(40)) await type(1000 + n)
-  const checksum = vi.fn(crc32cInScript)
+  const usual = createPageCodec(nodeWebAssembly).checksum
+  const checksum = vi.fn(usual)
   accelerateChecksums(checksum)
-  onTestFinished(() => accelerateChecksums(crc32cInScript))
+  onTestFinished(() => accelerateChecksums(usual))
   await type(1040)
   expect(checksum.mock.calls.length).toBeLessThan(20)
 })
