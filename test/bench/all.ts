@@ -16,7 +16,6 @@ interface Run {
   readonly minutes: number
 }
 
-const withMuchData = 'reload,reload-after-writes,insert-1000,longest-task,page-50,read-all'
 const embedded = 'harmonydb,harmonydb-pessimistic,lmdb,better-sqlite3'
 
 const runs: Readonly<Record<string, Run>> = {
@@ -26,7 +25,6 @@ const runs: Readonly<Record<string, Run>> = {
   storage: { suite: 'storage', flags: { rounds: '5' }, minutes: 8 },
   scale: { suite: 'storage', flags: { scale: true }, minutes: 10 },
   'app-firefox': { suite: 'app', flags: { browser: 'firefox' }, minutes: 7 },
-  'app-200000': { suite: 'app', flags: { browser: 'chromium', records: '200000', cases: withMuchData }, minutes: 8 },
   transactions: {
     suite: 'transactions',
     flags: { rounds: '3', seconds: '1', engines: embedded, cases: transactionCaseNames.join(',') },
