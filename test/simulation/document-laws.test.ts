@@ -75,6 +75,7 @@ const kept = [
   [71973525, 84],
   [71974511, 21],
   [71975515, 0],
+  [71977059, 99],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

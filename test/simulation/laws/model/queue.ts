@@ -32,9 +32,12 @@ function idOf(call: Call, state: State): unknown {
   return 'document' in call ? call.document.id : 'id' in call ? call.id : undefined
 }
 
-/** A device may assume that each mutator with an id in its argument creates that document. */
-export const mayCreate = (earlier: readonly Pending[], call: Call, screen: State): boolean =>
-  earlier.some(one => one.isMutator && contains(one.call, part => part !== undefined && part === idOf(call, screen)))
+/** A device may assume that a mutator creates each id in its argument, and one that it tried. */
+export function mayCreate(earlier: readonly Pending[], call: Call, screen: State): boolean {
+  const id = idOf(call, screen)
+  const names = (one: Pending) => contains([one.call, idOf(one.call, one.screen)], part => part === id)
+  return id !== undefined && earlier.some(one => one.isMutator && names(one))
+}
 
 function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, hasOtherBase: boolean): boolean {
   const topOf = (name: string): string => name.split('.')[0]!
