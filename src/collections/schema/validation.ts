@@ -51,11 +51,7 @@ type Answer = StandardSchemaV1.Result<unknown>
  * @throws VALIDATION, with `issues`, and what the schema throws.
  */
 export function* validated(definition: Definition, given: unknown): Steps<Fields> {
-  const answer = answerOf(definition, given)
-  return outputIn(
-    definition,
-    (typeof fieldThen(answer) === 'function' ? yield answer as Promise<Answer> : answer) as Answer,
-  )
+  return outputIn(definition, yield* awaited(answerOf(definition, given)))
 }
 
 /** As `validated`. For many small documents, generators would cost as much as the schema. */

@@ -67,9 +67,7 @@ export function queryWriteOf(
 
 const passes = ({ filter }: QueryPlan, match: Match): boolean => !filter || Boolean(filter(documentIn(match)))
 
-/**
- * @param most It stops at so many. With no limit at all, the order is that of the source.
- */
+/** @param most It stops at so many. With no limit at all, the order is that of the source. */
 export async function selectedIn(
   given: State,
   definition: Definition,
