@@ -7,7 +7,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { grown, type Part, sizeOf } from './built-files.ts'
+import { filesOf, grown, type Part, sizeOf } from './built-files.ts'
 import { all, notes, parts } from './size-budgets.ts'
 
 const noted = JSON.parse(readFileSync(notes, 'utf8')) as Record<string, Part['modules']>
@@ -27,7 +27,8 @@ it('a page that uses only keys and values loads nothing of what is above them', 
 })
 
 it('collections do not load the Unicode tables by themselves', () => {
-  expect(Object.keys(parts['collections']!.part.modules)).not.toContain('src/collections/words/tables.ts')
+  const { modules } = sizeOf(filesOf('src/collections/layer.ts'))
+  expect(Object.keys(modules)).not.toContain('src/collections/words/tables.ts')
 })
 
 it('a page that opens a database loads no code of the store, of Raft or of the mesh', () => {
