@@ -181,13 +181,13 @@ test('the copy of the script is freed if no worker can be created', async ({ pag
   )
 })
 
-for (const script of ['open', 'inlined-worker', 'drafts']) {
+// Scripts are requested long before they are needed, and each step until then starts the time anew.
+// So the clock advances only after the last of those steps.
+for (const [script, lastStep] of Object.entries({ open: undefined, 'inlined-worker': 'slots', drafts: 'persist' })) {
   test(`open gives up on a script that never arrives: ${script}`, async ({ page }) => {
     await page.clock.install()
     const requested = new Promise(resolve => void page.route(new RegExp(`/${script}-\\w+\\.js$`), resolve))
-    // The worker's script is requested long before it is needed, and each step until then starts
-    // the time anew. The last of these steps reads the tab's slots.
-    const needed = script === 'inlined-worker' && page.waitForEvent('console', message => message.text() === 'slots')
+    const needed = lastStep && page.waitForEvent('console', message => message.text() === lastStep)
     const running = runs(
       page,
       `${opening}
@@ -196,6 +196,7 @@ for (const script of ['open', 'inlined-worker', 'drafts']) {
         if (key === 'harmonydb/app/slots') console.log('slots')
         return getItem.call(this, key)
       }
+      navigator.storage.persist = async () => console.log('persist')
       const error = await open({ name: 'app', mutators: {} }).catch(error => error)
       equal([error.code, error.message.split(';')[0]], ['TIMEOUT', 'a script of HarmonyDB has not arrived'])`,
     )
