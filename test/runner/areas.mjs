@@ -18,7 +18,7 @@ export const areas = {
   demo: 'demo',
   drafts: 'lifetime laws draft withdrawn screen offline simulation/rules apps/notes engines/shared-tabs node/members',
   encryption: 'encrypt',
-  examples: 'apps/ examples manual booking guide- site\\b',
+  examples: 'apps/ examples manual tutorial booking guide- site\\b',
   guests: 'guest unit/sync rule claims call- pipelined',
   hosts: 'host(?!ile) cell room-changes operating rules-rollback deploy key-server',
   integrations: 'bindings devtools vite node/level keyv hot-update hot-reload service-worker',
