@@ -293,7 +293,13 @@ export class Checkpoints {
   }
 
   private get isDueWhenIdle(): boolean {
-    return this.host.engine.uncheckpointedBytes >= this.bytesWhenIdle
+    return this.isWorthIt(this.bytesWhenIdle)
+  }
+
+  /** Deletes of large values are a short log, but only a checkpoint frees their space. */
+  private isWorthIt(logBytesMin: number): boolean {
+    const { uncheckpointedBytes, removedBytes } = this.host.engine
+    return uncheckpointedBytes >= logBytesMin || removedBytes > wastedBytesMin
   }
 
   private get bytesWhenIdle(): number {
@@ -453,8 +459,7 @@ export class Checkpoints {
           { pagesPerRoundMax, freeShare, roundsMax: roundsAtClose },
         )
       }
-      if (areWhole && engine.uncheckpointedBytes >= (this.isTab ? inTabs.bytesMin : checkpointBytesAtClose))
-        this.write(compact)
+      if (areWhole && this.isWorthIt(this.isTab ? inTabs.bytesMin : checkpointBytesAtClose)) this.write(compact)
       else compact()
     })
   }

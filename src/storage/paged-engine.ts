@@ -93,6 +93,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
   private failure: HarmonyError | undefined
   /** Bytes written since the last checkpoint. */
   private bytesSince = 0
+  private removedSince = 0
   private readonly pace = new CheckpointPace()
 
   constructor({ store, clock, pool, tree, meta, note, makeHistory, together }: EngineBeginning) {
@@ -206,6 +207,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
             for (const { key, value } of changes) this.bytesSince += key.length + (value?.length ?? 0)
           }
           const finish = ({ keys, bytes }: BatchDelta): void => {
+            this.removedSince += Math.max(0, -bytes)
             this.batch = undefined
             this.turns.end()
             done({ ok: true, value: { result, keys, bytes } })
@@ -290,6 +292,11 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.bytesSince
   }
 
+  /** Data that were removed since the last checkpoint. Their space is free after the next one. */
+  get removedBytes(): number {
+    return this.removedSince
+  }
+
   /** Pages that the next checkpoint has to write. */
   get dirtyBytes(): number {
     return this.pool.dirtyBytes
@@ -360,6 +367,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
           const { keys, bytes, applied } = this
           const meta = encodeMeta({ root: this.tree.root, applied, keys, bytes, history: this.history?.meta() })
           this.bytesSince = 0
+          this.removedSince = 0
           const transient = new Set(this.tree.keptPages())
           for (const page of this.history?.unfinished ?? []) transient.add(page)
           const pages = this.pool.beginCheckpoint(transient)

@@ -225,3 +225,30 @@ it('does not append entries again that a snapshot replaces', () => {
   log.beginAnew(base, { status: () => ({ term: term(2), vote: undefined }) })
   expect(isAppendedAgain()).toBe(false)
 })
+
+it.each(['in a pause', 'at the close'])(
+  'returns the space of large values, whose deletes are a short log: %s',
+  when => {
+    const { engine } = store
+    const change = (value: Uint8Array | undefined): void => {
+      let isChanged = false
+      const changes = Array.from({ length: 8 }, (_, i) => ({ key: Uint8Array.of(9, i), value }))
+      engine.changeRows(
+        () => ({ changes, result: undefined }),
+        true,
+        () => (isChanged = true),
+      )
+      world.runUntil(() => isChanged)
+    }
+    const photo = new Uint8Array(400_000)
+    seededRandom('photo').fill(photo)
+    change(photo)
+    checkpoint()
+    expect(engine.fileSize.fileBytes).toBeGreaterThan(3e6)
+    change(undefined)
+    if (when === 'at the close') checkpoints.close(() => {})
+    for (let ticks = 0; ticks < 10; ticks++, world.run(2000)) if (when === 'in a pause') checkpoints.tick()
+    expect(engine.fileSize.fileBytes).toBeLessThan(1e6)
+    expect(checkpoints.isDone).toBe(true)
+  },
+)
