@@ -45,7 +45,7 @@ export function earlyLoadingPlugin(): Plugin {
   let config: ResolvedConfig
   let calls: readonly OpenCall[] = []
   let starter: string | undefined
-  /** Those in code that is loaded later may never run. */
+  /** Only calls in these chunks count, because code that is loaded later may never run. */
   const optionsIn = (chunks: readonly Rollup.OutputChunk[]) =>
     calls.flatMap(({ module, options }) =>
       options && chunks.some(one => one.moduleIds.includes(module)) ? [options] : [],
@@ -65,7 +65,7 @@ export function earlyLoadingPlugin(): Plugin {
       // A file, because a Content Security Policy may forbid scripts in the page.
       const name = 'early-start.js'
       const file = browserFile(name)
-      // An app's `assetFileNames` may rely on it.
+      // An app's `assetFileNames` may rely on `originalFileName`.
       const originalFileName = posix.relative(config.root, file)
       starter = isNeeded
         ? this.getFileName(this.emitFile({ type: 'asset', name, originalFileName, source: readFileSync(file) }))

@@ -27,7 +27,7 @@ export interface HarmonyPluginOptions {
   readonly serviceWorker?: boolean | undefined
 }
 
-/** The database's core is one chunk, which no app can split. Vite would advise that above 500. */
+/** The core is one chunk, which no app can split. Above 500 kB, Vite would advise splitting. */
 const workerKBMax = 1200
 
 /**

@@ -12,7 +12,7 @@ export interface OpenCall {
   readonly options: readonly string[] | undefined
 }
 
-/** Of ESTree. */
+/** A node of an ESTree syntax tree. */
 interface Node {
   readonly type: string
   readonly name?: string
@@ -50,7 +50,7 @@ function optionsOf(argument: Node | undefined): readonly string[] | undefined {
   })
 }
 
-/** The options of each use of these variables. Another one of the same name is unknown. */
+/** The options at each use of these variables. A use that is not a direct call gives undefined. */
 function usesIn(node: Node, names: readonly unknown[]): OpenCall['options'][] {
   if (node.type === 'ImportDeclaration') return []
   if (node.type === 'Identifier') return names.includes(node.name) ? [undefined] : []

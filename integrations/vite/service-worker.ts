@@ -106,7 +106,7 @@ async function install() {
   const responseFor = file =>
     file === build.worker ? worker : file === build.inlinedWorker && worker ? worker.then(inlined) : download(file)
   const responses = await Promise.all(build.files.map(responseFor))
-  // After a rollback it exists, and has to become the newest.
+  // After a rollback this build's cache already exists. Recreating it makes it the newest.
   await caches.delete(own)
   const cache = await caches.open(own)
   await Promise.all(responses.map((response, i) => response && cache.put(addressOf(build.files[i]), response)))

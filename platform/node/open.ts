@@ -175,7 +175,7 @@ function assembleIn(
   const onCreated = (db: Database): void => {
     use.opened(() => {
       const message = `the database ${inspect(name)} was deleted by deleteDatabase`
-      // A listener hears of it from the peer.
+      // An `onEvent` listener gets this warning from the peer.
       const warning = assembly.onEvent === undefined ? deletionWarning(db) : undefined
       if (warning !== undefined) warn(warning.message)
       assembly.onEvent?.({ type: 'deleted', message })
@@ -192,7 +192,7 @@ async function openEncryptedSpool(encryption: Encryption) {
   return encryptedSpool(openFileSpool, encryption)()
 }
 
-/** None by default: guests with the same name, also in one process, are different visitors. */
+/** No directory by default: guests of the same name, even in one process, are separate visitors. */
 const guestDirectoryOf = ({ storage, mutators }: Pick<OpenOptions, 'storage'> & { mutators?: unknown }) =>
   mutators !== undefined && typeof storage === 'object' ? resolve(storage.dir) : undefined
 
@@ -249,7 +249,7 @@ export interface NodeOpenOptions
   readonly refuseDamaged?: boolean
   /** Returns to the room of the link that the store remembers. Tools do not. */
   readonly rejoins?: boolean
-  /** Gets that link instead, for a caller that joins with options of its own. */
+  /** Receives the remembered link instead, for a caller that joins with options of its own. */
   readonly onLink?: (link: string) => void
   /** As in `LocalCoreOptions`. */
   readonly joinsByLink?: boolean | undefined
@@ -514,7 +514,7 @@ function hosted(core: Core, keepAlive: KeepAlive, load: () => Promise<void>): Co
     keepAlive.during(async () => {
       await load()
       const result = await enter()
-      // The listener above hears of it later, and this call lets the process go.
+      // The listener above learns of the join later, and this call's hold on the process ends now.
       leaveRoom ??= keepAlive.hold()
       return result
     })

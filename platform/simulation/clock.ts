@@ -24,7 +24,7 @@ export class SimulatedTime {
   /** `now` was `baseNowMs` when the world's time was `baseMs`. */
   private baseMs: number
   private baseNowMs: number
-  /** Each one arms a waiting timer again. */
+  /** One callback per waiting timer, which arms that timer again. */
   private readonly waiting = new Set<() => void>()
 
   constructor(scheduler: Scheduler, random: SeededRandom) {

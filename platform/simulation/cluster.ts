@@ -360,7 +360,7 @@ function crashed(name: string): HarmonyError {
 export class SimulatedCluster {
   readonly world: World
   private readonly peersByName = new Map<string, SimulatedPeer>()
-  /** Virtual time stands still until they have settled. */
+  /** Virtual time stands still until these promises have settled. */
   private preparing: Promise<void>[] = []
 
   /** Creates a simulated cluster, as `simulate` does. */

@@ -26,7 +26,7 @@ export interface Destination {
   readonly hasWitness?: boolean
 }
 
-/** The version of a row, and its lengths. */
+/** Bytes that a row takes for its version and its lengths. */
 export const rowOverheadBytes = 12
 
 export const rowBytesOf = (op: CoreOp): number =>
@@ -35,7 +35,7 @@ export const rowBytesOf = (op: CoreOp): number =>
 export interface ExportReport {
   readonly entries: number
   readonly bytes: number
-  /** By the clock of the peer that wrote it. Undefined for text. */
+  /** When the file was saved, by the clock of the peer that wrote it. Undefined for text. */
   readonly savedAtMs: number | undefined
 }
 
@@ -78,7 +78,7 @@ export async function checkFor(
     const rows = spaces.get(space) ?? new SavedRows(destination.declared)
     spaces.set(space, rows)
     assertSpace(destination, space)
-    // The database itself is one of them.
+    // The set includes the database itself, which does not count as a space.
     if (spaces.size - 1 <= spacesMax) return rows
     throw new HarmonyError('TOO_LARGE', `the file has more than ${spacesMax} spaces, the limit of a database`)
   }
@@ -140,7 +140,7 @@ export const levelOfBatch = ({ ops }: Pick<Batch, 'ops'>): number =>
     hasBlobs(ops) ? formatLevels.valueWithBlob : 1,
   )
 
-/** Text can have documents that exclude each other. */
+/** A text file can contain documents that conflict with each other. */
 export const sameValues = ({ before, count }: Pick<Batch, 'before' | 'count'>): HarmonyError => {
   const entries = count === 1 ? `entry ${before + 1}` : `one of the entries ${before + 1} to ${before + count}`
   const message = `${entries} of the file is a document with the same id as an earlier one, or the same values in a unique index; remove one of them`

@@ -16,7 +16,7 @@ import { emptyLine, LineWriter } from './text.ts'
 
 /** A page ends earlier if its entries are large. Small pages keep a busy peer responsive. */
 const pageEntries = 2_000
-/** How long the states that are still to be read may be left alone. */
+/** Snapshots that are still to be read are touched this often, so that they do not expire. */
 const touchMs = 60_000
 
 interface Saving extends Exporting {

@@ -112,7 +112,7 @@ async function isEmpty({ core, whole }: Importing): Promise<boolean> {
   return whole === undefined || (await spaceNames(whole, readDefaults)).length === 0
 }
 
-/** Whether it is a blob, or something like it. */
+/** Whether the input is a blob, or has a `stream` method like one. */
 const isReadableTwice = (given: unknown): given is { stream(): unknown } =>
   typeof (given as { stream?: unknown } | undefined | null)?.stream === 'function'
 
@@ -167,9 +167,9 @@ async function importStream(stream: unknown, importing: Importing): Promise<void
 }
 
 interface Row {
-  /** The entries of the file up to here are in the space, as far as they belong there. */
+  /** How far the file is imported: this space has all its entries before this position. */
   readonly position: number
-  /** Identifies the file up to there. */
+  /** Identifies the file's content up to `position`. */
   readonly mark: string
   /** Release 0.4 was interrupted while it deleted the former data. */
   readonly clearing: boolean
@@ -180,7 +180,7 @@ interface Target {
   row: Row | undefined
   /** Version of the row; 0 if there is none. */
   at: Timestamp
-  /** As far as the file was read. Undefined: no collections. */
+  /** The latest catalog in the file so far. Undefined: no collections. */
   catalog?: CoreOp
   /** The version of the last write that was answered. */
   written?: string
@@ -249,7 +249,7 @@ class Import {
     await this.put(target, rows, { position: to, mark, clearing: false }, batch)
   }
 
-  /** @param entries How many the file has. */
+  /** @param entries The number of entries in the file. */
   async finish(entries: number): Promise<void> {
     const [main, ...others] = await Promise.all(this.targets.values())
     if ([main, ...others].some(target => (target?.row?.position ?? 0) > entries)) throw otherFile()

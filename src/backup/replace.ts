@@ -101,9 +101,9 @@ export class ReplacingImport {
   }
 
   /**
-   * Returns false if one commit cannot do it.
-   * @param which It writes all rows, so that a merge takes each for an edit. But a witness counts
-   *   both values of a row at first, so a full room can take only those that change.
+   * Returns false if the import does not fit one commit.
+   * @param which `all` writes every row, so that a merge takes each for an edit. But a witness
+   *   counts both values of a row at first, so a full room can take only the rows that change.
    */
   private async commitAtOnce(which: 'all' | 'changing' = 'all'): Promise<boolean> {
     const { held } = this
@@ -114,7 +114,7 @@ export class ReplacingImport {
     const former = await rowsIn(core, replacedRanges, batchOpsMax)
     const { catalog } = this.spaceOf(space)
     const stored = onlyOf(await core.getMany([catalogRow], storeReads))
-    // Watchers read a commit with one catalog. Another one may give its numbers other meanings.
+    // Watchers read a commit with one catalog, and another catalog may use its numbers differently.
     if (stored && !isStored(catalog, stored)) return false
     const rows = [catalog, ...(await withoutOlderBlocks(core, held))]
     const kept = new Set(rows.map(({ key }) => keyText(key)))
@@ -237,7 +237,7 @@ export class ReplacingImport {
     })
   }
 
-  /** What was read in the room that the peer has joined says nothing of this import. */
+  /** Fails if the timeline has changed: reads in a newly joined room say nothing of this import. */
   private inTimeline<T>(work: Promise<T>): Promise<T> {
     return work.finally(() => {
       if (this.importing.core.timeline?.() !== this.timeline)

@@ -3,7 +3,7 @@ import type { Details } from './error-details.ts'
 import { type ErrorCode, errorCodes } from './errors.ts'
 
 export type RequestKind = 'connect' | 'read' | 'write' | 'call'
-/** Only its first outcome counts. A limit always does, because it may end a connection later. */
+/** Records a request's first outcome only. A limit always counts: it may end a connection later. */
 export type EndRequest = (outcome: 'ok' | ErrorCode, details?: Details) => void
 
 /**
@@ -19,14 +19,14 @@ export const durationBounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,
 export interface RequestSeries {
   readonly labels: { readonly kind: RequestKind; readonly outcome: string }
   count: number
-  /** In seconds. */
+  /** The total duration in seconds. */
   sum: number
   /** For each bound: the requests that took no longer. */
   readonly buckets: number[]
 }
 
 export class RequestCounts {
-  /** By the name of the limit. */
+  /** Counts of refusals, by the name of the limit. */
   readonly refusals: Record<string, number> & Record<'writesPerSecond' | 'linksPerAddress', number> = {
     ...Object.fromEntries(userLimits.map(limit => [limit, 0])),
     writesPerSecond: 0,
@@ -35,7 +35,7 @@ export class RequestCounts {
   private readonly clock: { wall(): number }
   private readonly byLabels = new Map<string, RequestSeries>()
 
-  /** @param clock A monotonic one leaves out long blocks of the event loop, and users wait. */
+  /** @param clock A wall clock. A monotonic one omits long event-loop stalls, which users feel. */
   constructor(clock: { wall(): number }) {
     this.clock = clock
     // A rate needs its series from before the first request.

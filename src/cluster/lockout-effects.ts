@@ -14,13 +14,13 @@ interface Parts {
   readonly host: PeerHost
   readonly lockout: Lockout
   readonly links: Links
-  /** That of space 0 comes first. */
+  /** All Raft groups, with the group of space 0 first. */
   groups(): readonly Group[]
   report(error: HarmonyError): void
   changed(): void
 }
 
-/** The links are those of the room from which the data of this peer are. */
+/** Whether the peer is in the room that its data come from. */
 export function isInOwnRoom(host: PeerHost): boolean {
   const room = roomOf(host.state())
   return room !== undefined && decodeHome(host.store.superblock.home).room === roomHash(room)

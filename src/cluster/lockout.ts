@@ -63,7 +63,7 @@ export class Lockout {
     return this.seal[0] === this.host.cluster() ? this.seal[1] : undefined
   }
 
-  /** Sealed without a commit, so no other device needs this one to learn of it. */
+  /** The room was sealed without a commit, so no other device needs to hear of it from this one. */
   get isAbandoned(): boolean {
     return this.abandoned === this.host.cluster()
   }
@@ -82,7 +82,7 @@ export class Lockout {
     return this.removed.includes(id) && !this.returning.has(id)
   }
 
-  /** SEAL2. Asked on the leader of space 0, right before it appends. */
+  /** SEAL2. Whether the leader of space 0 may append this command. Called right before it does. */
   admits(command: Command, replica: Replica): boolean {
     const { proposed } = this
     if (proposed?.replica === replica && proposed.term === replica.status().term) {
@@ -121,7 +121,7 @@ export class Lockout {
   }
 }
 
-/** Each of the rows has a write to itself. */
+/** Whether a write changes this row. These rows are always written alone. */
 const changes = (writes: readonly Pick<Write, 'ops'>[], row: Uint8Array): boolean =>
   writes.some(({ ops }) => ops.length === 1 && equalBytes(ops[0]!.key, row))
 

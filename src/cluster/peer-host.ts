@@ -7,9 +7,9 @@ import type { AcknowledgedCommits } from './peer-types.ts'
 
 export interface PeerHost {
   readonly store: Store
-  /** For the time limits of clients. */
+  /** The clock for the time limits of clients. */
   readonly clientClock: AwakeClock
-  /** What clients were told by the peer that this one replaces. */
+  /** The commits that the previous peer has acknowledged to its clients. */
   readonly acknowledged: AcknowledgedCommits | undefined
   state(): State
   /** See `View`. */

@@ -60,7 +60,7 @@ function advertsWith({ adverts }: Links, log: WitnessView['log']): View['linked'
   })
 }
 
-/** The getters are for what few phases need. */
+/** Values that few phases need are getters, and so are computed on demand. */
 export function peerView(seen: Seen): View {
   const { store, group, links, controller, witness } = seen
   const { id } = store.identity

@@ -87,7 +87,7 @@ export class Peer {
   private readonly quorumWait: QuorumWait
   /** Set once the peer has stopped or closed. Every request gets this error from then on. */
   private end: Failure | undefined
-  /** The log that was found on disk is applied, or given up. */
+  /** The log that was found on disk is applied or discarded. */
   private isRestored = false
   private dissolvedInto: ClusterId | undefined
   private readonly ticker: Ticker
@@ -225,7 +225,7 @@ export class Peer {
     return fullDiskIn(this.host.state().phase)?.why
   }
 
-  /** FORK5. Its own id serves as that of its cluster, so the room is another cluster to it. */
+  /** FORK5. A forked peer uses its own id as cluster id, so it sees the room as another cluster. */
   get isForked(): boolean {
     return this.cluster === (this.id as string)
   }
@@ -311,7 +311,7 @@ export class Peer {
     return this.groups.every(group => group.neverHadData)
   }
 
-  /** For the peer that replaces this one. */
+  /** The acknowledged commits, for the peer that replaces this one. */
   get acknowledged(): AcknowledgedCommits {
     return new Map(this.groups.map(of => [of.id, of.clients.undecided.acknowledgedIds]))
   }
@@ -475,7 +475,7 @@ export class Peer {
     const { group, store, platform } = this
     const cluster = into ?? clusterId(randomId(platform.random))
     const birth = into === undefined ? sole(this.id) : noMembers
-    // They would run on the empty store, before the peer has its data back.
+    // Waiting requests would run on the empty store, before the peer has its data back.
     if (into === undefined && (this.host.hasStagedData() || this.host.awaitsRoom())) this.failRequests()
     this.lastStatus = initialStatus(this.id)
     this.cluster = cluster
@@ -719,7 +719,7 @@ export class Peer {
       return this.takeNewId()
     }
     this.options.onEvent({ type: 'error', error })
-    // Where members can be met, the secret is right, and a stranger cannot end the join.
+    // If members are reachable the secret is right, so a stranger's refusal must not end the join.
     if (!isStranger) this.host.onRefused(error)
   }
 

@@ -40,24 +40,24 @@ export interface HeldState {
   readonly of: string
   readonly version: string
   readonly snapshot: EngineSnapshot
-  /** Scans that use it. */
+  /** The number of scans that use the snapshot. */
   scans: number
-  /** A scan has left it to its cursor. */
+  /** A scan has ended, and its cursor may still need the snapshot. */
   left: boolean
-  /** Snapshots and transactions that use it. */
+  /** The number of user snapshots and transactions that use this state. */
   users: number
   usedMs: number
-  /** It is known to have whole data (WHOLE1). */
+  /** The snapshot is known to have whole data (WHOLE1). */
   isChecked: boolean
   /** As in `CoreSnapshot`. */
   isDetached: boolean
 }
 
 export class HeldSnapshots {
-  /** In order of last use. */
+  /** The retained snapshots, in order of last use. */
   private readonly states = new Map<string, HeldState>()
   private serial = 0
-  /** Undefined once it is released. */
+  /** The newest snapshot. Undefined once it is released. */
   private newest: HeldState | undefined
   /** The last one in `states`. */
   private lastUsed: HeldState | undefined
@@ -127,7 +127,7 @@ export class HeldSnapshots {
     return state
   }
 
-  /** Another scan uses the snapshot that one has left to its cursor. @throws SNAPSHOT_TOO_OLD */
+  /** Starts a scan on a snapshot that was kept for a cursor. @throws SNAPSHOT_TOO_OLD */
   resume(name: string): HeldState {
     const state = this.use(name)
     state.scans++

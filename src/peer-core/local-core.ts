@@ -70,7 +70,7 @@ import { setWitness } from './witness/set-witness.ts'
 import { startTransfer } from './witness/transfer.ts'
 import { WriteGate } from './write-gate.ts'
 
-/** Objects for names of spaces, whether the spaces exist or not. */
+/** With this many objects for named spaces, existing or not, the idle ones are dropped. */
 const namedMax = 1024
 const cacheBytesDefault = 64 * 1024 * 1024
 
@@ -123,7 +123,7 @@ const noReads = { answered: 0, declined: 0 }
 export class LocalCore extends LocalSpace implements Core {
   /** See `PeerOptions.onDamaged`. */
   onDamaged: ((error: HarmonyError) => void) | undefined
-  /** Its opening has found the store damaged, and has begun a new one. */
+  /** The store was found damaged at opening, and was replaced by a new one. */
   readonly wasDamaged: boolean
   protected readonly life: Life
   private readonly adoption: Adoption
@@ -148,7 +148,7 @@ export class LocalCore extends LocalSpace implements Core {
     this,
     () => this.options.mayHaveReplica === true && !membershipOf(this.peer.id, this.peer.summary().raft).hasOtherMembers,
   )
-  /** For `diagnose`. */
+  /** The connection options of the last join, for `diagnose`. */
   private lastJoin: Pick<CoreJoin, 'signaling' | 'rtc'> | undefined
   private closed: Promise<void> | undefined
 
@@ -303,7 +303,7 @@ export class LocalCore extends LocalSpace implements Core {
     const text = keyText(name)
     let space = this.spacesByName.get(text)
     if (space === undefined) {
-      // It may come over a socket or a port, and is decoded for `status`.
+      // The name may come over a socket or a port, and `status` has to decode it.
       const parts = decodeKey(name)
       if (!parts.ok) throw parts.error
       const { life, staging, turns, gate } = this
@@ -327,8 +327,8 @@ export class LocalCore extends LocalSpace implements Core {
   }
 
   /**
-   * A program may ask for any number of names, most of which do not exist. The others keep their
-   * object, because the program may still use it.
+   * A program may ask for any number of spaces, most of which do not exist. Spaces that exist keep
+   * their object, because the program may still use it.
    */
   private forgetIdle(): void {
     const { byName } = this.peer.spaces.directory.spaces
@@ -354,7 +354,7 @@ export class LocalCore extends LocalSpace implements Core {
     return this.inTurn(this.gate.during(dropping))
   }
 
-  /** Every request asks, also before the constructor has ended. */
+  /** Read by every request, even before the constructor has ended. */
   private get awaitsRoom(): boolean {
     return this.staging?.copy !== undefined && this.room.fate === 'wait'
   }
@@ -373,7 +373,7 @@ export class LocalCore extends LocalSpace implements Core {
     return this.life.current.phase.type === 'stopped'
   }
 
-  /** It is paused until its disk has space. */
+  /** The peer is paused until its disk has space. */
   get isOutOfSpace(): boolean {
     return fullDiskIn(this.life.current.phase) !== undefined
   }
@@ -484,7 +484,7 @@ export class LocalCore extends LocalSpace implements Core {
     if (cancelled !== undefined && this.room.isInRoom) return
     const { id, raft } = this.peer.progress()
     const voters = votersOf(raft.configuration)
-    // A hand-over may have stopped halfway. After a complete one, this peer has voted for its heir.
+    // A hand-over may have stopped halfway. A complete one has made this peer vote for another.
     const isNeeded = voters.includes(id) && (voters.length === 1 || raft.vote === id)
     if (before.isSoleVoter && before.hasOtherMembers && isNeeded) this.eventFeed.emit(quorumLost())
   }

@@ -98,9 +98,9 @@ export abstract class LocalSpace implements SpaceCore {
   private readonly threadsUse = new ReadThreadsUse()
   private readonly past = new PastReads(() => this.clients)
   private readonly packer = new EntryPacker()
-  /** Number of snapshots that were named so that nothing shares them. */
+  /** Counts the snapshots that got a unique name so that they are not shared. */
   private unshared = 0
-  /** The last one of which a snapshot was taken. A watch may continue it, also after its end. */
+  /** The last former state with a snapshot. A watch may continue it even after its end. */
   private former: FormerState | undefined
   private sought: Uint8Array = noKey
   /** Made once, because a function for each `find` would cost as much as encoding its key. */
@@ -275,7 +275,7 @@ export abstract class LocalSpace implements SpaceCore {
     }
   }
 
-  /** For a snapshot that the caller holds. */
+  /** Whether a snapshot that the caller holds has whole data. */
   async isWholeIn(snapshot: string): Promise<boolean> {
     return readFrom(this.snapshots.use(snapshot).snapshot, isWholeView)
   }
@@ -410,7 +410,7 @@ export abstract class LocalSpace implements SpaceCore {
   writeNamed(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer> {
     if (this.gate.isShut) return this.gate.later(write.timeoutMs, () => this.writeNamed(write, name, as))
     if (this.isDiscarded(write)) return Promise.reject(name.isRepeated ? sessionGoneError() : discarded())
-    // It is sent even if its condition cannot hold, because later serials must not overtake it.
+    // The write is sent even if its condition cannot hold: later serials must not overtake it.
     const checks = this.readable.checksOf(write)
     const request =
       as?.id === undefined
@@ -618,7 +618,7 @@ export abstract class LocalSpace implements SpaceCore {
   }
 }
 
-/** The other entries, if the first one is absent. That takes one byte, a zero. */
+/** The remaining entries if the first one is absent, which is encoded as one zero byte. */
 const afterAbsent = ({ count, bytes }: PackedEntries): PackedEntries | undefined =>
   bytes[0] === 0 ? { count: count - 1, bytes: bytes.subarray(1) } : undefined
 

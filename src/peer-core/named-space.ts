@@ -11,7 +11,7 @@ import type { Turns } from './turns.ts'
 import type { WriteGate } from './write-gate.ts'
 
 export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | 'heldBytesMin'> {
-  /** Encoded. */
+  /** The encoded name of the space. */
   readonly name: Uint8Array
   readonly life: Life
   readonly staging: Staging

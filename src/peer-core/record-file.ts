@@ -78,7 +78,7 @@ export class RecordFile {
     return this.file.end
   }
 
-  /** It is durable after the next `sync`. */
+  /** The record is durable after the next `sync`. */
   append(content: Uint8Array): void {
     const { file, cipher } = this
     const bytes = cipher === undefined ? content : sealed(cipher, content, placeBytes(file.end))
@@ -105,7 +105,7 @@ export class RecordFile {
     return settled(done => this.file.sync(done))
   }
 
-  /** A file that has failed reports that again, which changes nothing. */
+  /** Ignores errors: a file that has failed only reports the same failure again. */
   close(): Promise<void> {
     return settled(done => this.file.close(done)).catch(() => {})
   }

@@ -19,7 +19,7 @@ import { wholeWatch } from './readable/whole-watch.ts'
 
 export interface WatchesHost {
   life(): Life
-  /** Of the present peer. */
+  /** The clients of the present peer. */
   clients(): DataClients
   /** Lets other work run between answers that need no wait. */
   inTurn(answer: Promise<Uint8Array>): Promise<Uint8Array>

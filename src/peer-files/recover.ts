@@ -189,7 +189,7 @@ function skipVersions(
   session: SessionId,
   done: (error: HarmonyError | undefined) => void,
 ): void {
-  // The others have received nothing of their group yet.
+  // Skips the groups of which this peer has received nothing yet.
   const left = groups.filter(({ restored }) => lastTermOf(restored) > 0)
   repeat(again => {
     const group = left.shift()
@@ -232,7 +232,7 @@ function beginOf(
   const witness = former?.isLeaving === false && {
     ...former,
     id: peerId(randomId(random)),
-    // Entries that never committed must not make this wish look newer than a removal.
+    // Uncommitted entries must not make this request for a witness look newer than a removal.
     generation: Math.min(former.generation + 1, machine.applied),
     predecessors: [...new Set([...former.predecessors, restored.cluster, replaces ?? restored.cluster])].slice(
       -predecessorsMax,

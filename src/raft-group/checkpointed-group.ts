@@ -26,7 +26,7 @@ export interface CheckpointedGroupHost {
   stopped(): boolean
   /** Committed entries are being applied. */
   applying(): boolean
-  /** The log starts later. */
+  /** Called when the start of the log has moved forward. */
   shortened(): void
   failed(error: unknown): void
 }
@@ -76,7 +76,7 @@ export class CheckpointedGroup implements CheckpointMember {
     log.copy(storage.checkpoints.bytesBetween)
   }
 
-  /** The replica stops in order: the last checkpoint may describe it. */
+  /** Called on a clean stop, after which the last checkpoint may still describe the replica. */
   closing(): void {
     this.closedWhole = this.isWhole && !this.isReplaced
   }

@@ -90,24 +90,24 @@ export const heldLogBytesMax = (checkpointBytes: number, stateBytes: number): nu
 export interface Description {
   /** Where the group's log may start after the checkpoint. */
   readonly begin: LogBegin
-  /** `raft-group/state-machine/checkpoint-note.ts` */
+  /** Encoded by `raft-group/state-machine/checkpoint-note.ts`. */
   readonly note: Uint8Array
 }
 
 /** A replica, as the checkpoints see it. */
 export interface CheckpointMember {
   readonly group: GroupId
-  /** Start of the log that its newest note needs. */
+  /** The start of the log that the replica's newest note needs. */
   readonly from: Lsn
   readonly stopped: boolean
   /**
-   * Its state is the one after some entry, so it can be described. A replica that was closed in
-   * order still can.
+   * The replica's state is the one after some entry, so it can be described. That still holds after
+   * a clean close.
    */
   readonly isWhole: boolean
-  /** It is in the middle of an entry, and will soon be whole again. */
+  /** The replica is in the middle of an entry, and will soon be whole again. */
   readonly isApplying: boolean
-  /** Its newest note is out of date, or keeps a part of the log. */
+  /** The replica's newest note is out of date, or retains a part of the log. */
   readonly needsNote: boolean
   describe(): Description
   /** The row in which the checkpoint keeps the note. */
@@ -156,7 +156,7 @@ export class Checkpoints {
   private awaiting = false
   /** Some replicas do not know of the newest checkpoint yet. */
   private telling = false
-  /** As the last tick found it, since when, and since when it is worth a checkpoint. */
+  /** The log since the last checkpoint: its size, its last change, and when it became worth one. */
   private unsaved = { bytes: 0, sinceMs: 0, worthMs: 0 }
   /** Size of the page file after the last attempt to compact it; undefined during one. */
   private compactedTo: number | undefined = 0
@@ -197,7 +197,7 @@ export class Checkpoints {
     this.step()
   }
 
-  /** They cover other groups than group 0. */
+  /** Whether the checkpoints also cover groups other than group 0. */
   get areShared(): boolean {
     return this.host.engine.isShared
   }
@@ -352,7 +352,7 @@ export class Checkpoints {
         else this.make(next)
       },
       compacted => {
-        // One that has yielded to callers is continued in their next pause.
+        // A compaction that has yielded to callers continues in their next pause.
         this.compactedTo = compacted.ok && options?.yields?.() ? 0 : this.host.engine.fileSize.fileBytes
         if (!compacted.ok && compacted.error.code === 'CORRUPT') this.host.damaged(compacted.error)
         done(compacted)
@@ -372,7 +372,7 @@ export class Checkpoints {
     }
     if (!this.isDue) return this.release()
     if (engine.checkpointing) {
-      // It may be one that this peer began before it rejoined as a new member.
+      // The running checkpoint may be from before this peer rejoined as a new member.
       if (!this.awaiting) {
         engine.whenIdle(() => {
           this.awaiting = false
@@ -423,8 +423,8 @@ export class Checkpoints {
   }
 
   /**
-   * A replica that is told may ask for the next checkpoint at once. Those that are not told yet
-   * still count on the log before `front`: they must neither be described nor miss it.
+   * A replica that is told of a checkpoint may ask for the next at once. Replicas not yet told
+   * still rely on the log before `front`, so they must neither be described nor lose that log.
    */
   private tell(described: readonly (Description & { readonly member: CheckpointMember })[], front: Lsn): void {
     this.telling = true

@@ -146,7 +146,7 @@ export class Replica {
     })
   }
 
-  /** Exists once a message from another peer has asked for it. */
+  /** Created when a message from another peer first needs it. */
   private get exchanging(): SnapshotExchange {
     const { group, cluster, raft, log, machine, host, random, pieceBytesMax } = this
     this.exchange ??= new SnapshotExchange({
@@ -265,7 +265,7 @@ export class Replica {
     })
   }
 
-  /** A sole voter writes it early, though not more often, so that its ticks can end. */
+  /** A sole voter syncs its commit index early, but not more often, so that its ticks can end. */
   private get isMarkDue(): boolean {
     const { clock, tickMs } = this.host
     if (!this.raft.leadsAlone) return this.ticks % commitMarkEveryTicks === 0
@@ -448,7 +448,7 @@ export class Replica {
     })
   }
 
-  /** For a snapshot that no leader has sent. */
+  /** Installs a snapshot that did not come from a leader. */
   install(snapshot: ReceivedSnapshot): void {
     if (!this.stopped) this.exchanging.installer.install(snapshot)
   }
@@ -469,7 +469,7 @@ export class Replica {
     return this.raft.quiesced && this.areAllDecided
   }
 
-  /** It leads without other members, and neither it nor the checkpoints have work for a tick. */
+  /** The replica leads alone, and neither it nor the checkpoints have work for a tick. */
   get isDone(): boolean {
     if (!this.readable || this.owesCommitMark || !this.areAllDecided || !this.host.checkpoints.isDone) return false
     const { configuration, lastIndex } = this.raft.status()
@@ -518,7 +518,7 @@ export class Replica {
   private end(error: unknown): void {
     if (this.stopped) return
     this.stop()
-    // First the reason: other groups of this peer would only learn that the engine was closed.
+    // Reports the cause first, or other groups would only learn that the engine was closed.
     this.host.onFatal(error)
     this.host.engine.close()
   }
@@ -647,7 +647,7 @@ export class Replica {
     this.host.checkpoints.shrink(done)
   }
 
-  /** Stops in order: the last checkpoint (`Checkpoints.close`) may include this group's state. */
+  /** Stops cleanly: the last checkpoint (`Checkpoints.close`) may include this group's state. */
   close(): void {
     this.checkpointed.closing()
     this.log.writeHardState(this.election.leavesLogAsFound)

@@ -58,7 +58,7 @@ export const systemRows = {
   splits: rows([0x0a, 2]),
   /** This and the next three: `core-ports/timer-rows.ts`. */
   timersPaused: rows([0x0b, 0]),
-  /** They are about the data that they were scheduled with. Only a new one is counted. */
+  /** Timers belong to the data that they were scheduled with. Only a new timer is counted. */
   timers: rows([0x0b, 1], 'exported', 'replaced', 'replicated', 'counted'),
   timerReceipts: rows([0x0b, 2], 'replaced', 'replicated', 'merged'),
   timerLeases: rows([0x0b, 3]),
@@ -85,7 +85,7 @@ export const systemRows = {
 const firstKey = Uint8Array.of(0x10)
 export const userKeys: ByteRange = { from: firstKey, to: Uint8Array.of(systemTag) }
 
-/** Without `uses`, because ranges are sent, and spread into requests. */
+/** Omits `uses`, because ranges are sent, and spread into requests. */
 export const rangeOf = ({ from, to }: Pick<SystemRows, 'from' | 'to'>) => ({ from, to })
 
 /** The ranges of the table's rows with this use, in order. */
@@ -94,7 +94,7 @@ export const systemRangesFor = (use: RowUse) =>
     .filter(({ uses }) => uses.includes(use))
     .map(rangeOf)
 
-/** The same with the keys of users. Neighbours are joined. */
+/** Like `systemRangesFor`, plus the keys of users. Adjacent ranges are joined. */
 export function rangesFor(use: Exclude<RowUse, 'unsaved'>): readonly ByteRange[] {
   const joined = [{ from: firstKey as Uint8Array, to: systemRows.catalog.from }]
   for (const range of systemRangesFor(use)) {

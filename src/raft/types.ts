@@ -78,13 +78,13 @@ export interface Configuration {
 export interface WitnessConfiguration {
   /** Random, for each log. */
   readonly id: PeerId
-  /** Of its signalling server. Empty until the leader has found one. */
+  /** The address of the witness's signalling server. Empty until the leader has found one. */
   readonly address: string
-  /** The index at which it was asked for, plus one per recovery. A later log has a higher one. */
+  /** The index at which the witness was requested, plus one per recovery. Later logs are higher. */
   readonly generation: number
   /** The clusters that this one was recovered from. Its log replaces theirs. */
   readonly predecessors: readonly ClusterId[]
-  /** Its log is erased once it is no member. */
+  /** The witness's log is erased once the witness is no longer a member. */
   readonly isLeaving: boolean
 }
 
@@ -94,11 +94,11 @@ export type LogPoint = Pick<Entry, 'index' | 'term'>
 export interface ConfigurationChange {
   readonly voters: readonly PeerId[]
   readonly learners: readonly PeerId[]
-  /** Default: as it is. */
+  /** Default: unchanged. */
   readonly everyone?: boolean
-  /** Default: as it is. It cannot fall. */
+  /** Default: unchanged. The level cannot fall. */
   readonly level?: number
-  /** Default: as it is. Null: none. */
+  /** Default: unchanged. Null: no witness. */
   readonly witness?: WitnessConfiguration | null
 }
 
@@ -126,7 +126,7 @@ export type Message =
       readonly prevTerm: Term
       readonly entries: readonly Entry[]
       readonly commit: Index
-      /** For the sender's link, and not encoded: heartbeats may overtake it (SEND2). */
+      /** A hint for the sender's link, not encoded: heartbeats may overtake the message (SEND2). */
       readonly isBulk?: true
     })
   /**
@@ -292,7 +292,7 @@ export interface RaftLimits {
 export interface LogBase {
   readonly index: Index
   readonly term: Term
-  /** In force at this entry. Without members on a peer that waits to be added. */
+  /** The configuration at this entry. It has no members on a peer that waits to be added. */
   readonly configuration: Configuration
 }
 

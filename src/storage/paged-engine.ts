@@ -71,7 +71,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
   private readonly clock: Pick<Clock, 'now' | 'after'>
   private readonly waits: PageWaits
   private readonly together: TogetherWriter | undefined
-  /** Of group 0 alone: timestamps compare only within one group. */
+  /** Only group 0 has a history, because timestamps compare only within one group. */
   private readonly history: HistoryRuns | undefined
   private tree: BTree
   private view: View

@@ -60,7 +60,7 @@ const isBefore = (a: Listed, b: Listed): boolean => a.atMs < b.atMs || (a.atMs =
 export class Agenda {
   /** By name: the timers that may run, the earliest first. Only names that this code has. */
   readonly lanes = new Map<string, Listed[]>()
-  /** By the ids of their timers. */
+  /** The leases, by the ids of their timers. */
   readonly leases = new Map<string, Lease & Pick<Listed, 'seenMs'>>()
   private readonly all = new Map<string, Listed>()
   private readonly stops: readonly Stop[]

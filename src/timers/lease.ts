@@ -15,7 +15,7 @@ import type { CoreOp, Data } from '../core-ports/ports.ts'
 import { leaseRows, type Stop } from '../core-ports/timer-rows.ts'
 
 export interface Lease {
-  /** These two identify the try. */
+  /** `key` and `tries` identify the try. */
   readonly key: string
   readonly tries: number
   readonly by: string
@@ -33,7 +33,7 @@ export const leaseIdOf = (key: Uint8Array): string | undefined =>
 const asLease = (value: unknown): Lease | undefined =>
   typeof (value as Lease | undefined)?.key === 'string' ? (value as Lease) : undefined
 
-/** Total. */
+/** Never throws. Returns undefined for invalid bytes. */
 export function decodeLease(bytes: Uint8Array, from = 0, to = bytes.length): Lease | undefined {
   const decoded = decodeValue(bytes, from, to)
   return decoded.ok ? asLease(decoded.value) : undefined

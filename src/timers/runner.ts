@@ -31,7 +31,7 @@ const retryPolicy = { minMs: 100, maxMs: 30_000 }
 /** How long a closing database waits for its actions to heed their signals. */
 const graceMs = 1000
 
-/** Since the start. */
+/** Counts since the start. */
 export interface TimerCounts {
   /** Jobs that have taken effect. */
   jobs: number
@@ -44,8 +44,8 @@ export interface TimerCounts {
 }
 
 /**
- * What the runners of a process share. One job and one action of each need no place, so no room
- * waits for another. Each further one needs a spare place.
+ * What the runners of a process share. Each runner may run one job and one action, so no room waits
+ * for another. Each further run needs a spare slot.
  */
 export class SharedRuns {
   readonly counts: TimerCounts = { jobs: 0, actions: 0, retries: 0, failed: 0 }
@@ -65,21 +65,21 @@ interface Held {
 
 export interface RunnerOptions {
   readonly db: Database
-  /** Below `db`. */
+  /** The core below `db`. */
   readonly core: Backend
-  /** Both are validated. Only the application knows their types. */
+  /** `jobs` and `actions` are already validated. Only the application knows their types. */
   readonly jobs: object | undefined
   readonly actions: object | undefined
   readonly newAborter: () => Aborter
   readonly onFailure: ((failure: TimerFailure) => void) | undefined
   /** For a peer that has several handles: 0 for the one that should run, and more for others. */
   readonly handleRank?: (() => number) | undefined
-  /** Says that this code is outdated. */
+  /** A row that says that this code is outdated. */
   readonly stop?: Stop | undefined
-  /** For a hosted room. */
+  /** The room's name, if it is hosted. */
   readonly room?: string
   readonly shared?: SharedRuns
-  /** For the timers without a share of their own. */
+  /** The share for timers that have none of their own. */
   readonly share?: number | undefined
   readonly turnsOf?: (share: number | undefined) => TimerTurns
   readonly isPaused?: () => boolean
@@ -91,17 +91,17 @@ export interface RunnerOptions {
   readonly admits?: (share: number | undefined) => boolean
   /** Hears of the shares whose actions run, on any peer. */
   readonly onActions?: (shares: readonly (number | undefined)[]) => void
-  /** Follows the rows. Default: `core`. */
+  /** The core on which the rows are watched. Default: `core`. */
   readonly watching?: Backend | undefined
 }
 
-/** What belongs to one name. */
+/** The job or action of one name, and its retry state. */
 interface Code {
   readonly kind: Kind
   readonly run: unknown
   /** When another runner last made progress with this name. Both times are monotonic. */
   othersMs: number
-  /** After a try was postponed. */
+  /** After a postponed try, this name is paused until then. */
   pausedUntilMs: number
   readonly backoff: Backoff
 }
@@ -113,7 +113,7 @@ interface Running {
 }
 
 interface Next {
-  /** Undefined: none has a place. */
+  /** Undefined: no timer has a free slot. */
   readonly timer: Listed | undefined
   readonly inMs: number
   /** The time of some timer has come, also if it waits for its turn. */
@@ -179,7 +179,7 @@ export class TimerRunner {
     this.cancelWait()
     if (![...this.agenda.lanes.values()].some(lane => lane.length > 0)) return this.rest()
     this.isLookDue = true
-    // In a later turn of the event loop: a job that schedules itself must not starve it.
+    // Waits for a later turn, so that a job that schedules itself cannot starve the event loop.
     this.cancelWait = this.options.core.clock.after(0, () => {
       this.isLookDue = false
       this.look()
@@ -257,7 +257,7 @@ export class TimerRunner {
     const { core } = this.options
     this.cancelWait = core.subscribe(() => {
       if (!this.isAble) return
-      // The owners of claims could not renew them either.
+      // While the cluster could not write, the owners of claims could not renew them either.
       this.ableMs = core.clock.now()
       this.lookSoon()
     }, true)
@@ -272,7 +272,7 @@ export class TimerRunner {
     return rank === 0 ? 0 : standByMs.first + (rank - 1) * standByMs.step
   }
 
-  /** The timer that has waited longest, or is ready soonest, among those that have a place. */
+  /** The timer that has waited longest, or is ready soonest, among those with a free slot. */
   private next(delayMs: number): Next {
     const { clock } = this.options.core
     const [nowMs, wallMs] = [clock.now(), clock.wall()]
@@ -304,7 +304,7 @@ export class TimerRunner {
     return { ...best, isDue, claimed }
   }
 
-  /** Where a peer has one handle, a claim in its name that does not run is from an earlier life. */
+  /** If a peer has one handle, its claim that is not running is from before a restart. */
   private isOwnFormer(by: string): boolean {
     return this.options.handleRank === undefined && by === this.options.core.statusSnapshot().cluster.self
   }
@@ -339,7 +339,7 @@ export class TimerRunner {
     this.running.set(runningKeyOf(timer, kind), { ended, action, share })
   }
 
-  /** Unless it was postponed, the watch brings what has become of the row. */
+  /** Unless the try was postponed, the watch reports what has become of the row. */
   private settle(timer: Listed, code: Code, outcome: Outcome): void {
     const { counts } = this.shared
     if (outcome === 'postponed') {

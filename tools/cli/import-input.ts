@@ -18,7 +18,7 @@ export interface RecordOptions {
   readonly typed: boolean
   readonly decimal?: DecimalMark | undefined
   readonly quotes: Quotes
-  /** Of a file without a byte-order mark. Default: UTF-8. */
+  /** The encoding of a file without a byte-order mark. Default: UTF-8. */
   readonly encoding?: string | undefined
 }
 
@@ -30,7 +30,7 @@ export interface ImportOptions extends CommonOptions, RecordOptions, SpaceOption
   readonly collection?: string | undefined
   readonly rules?: string | undefined
   readonly ifAbsent?: boolean | undefined
-  /** By the name of a column, or of a field with dots. */
+  /** Types, by the name of a column or the dotted name of a field. */
   readonly type?: ReadonlyMap<string, FieldType | 'skip'> | undefined
 }
 

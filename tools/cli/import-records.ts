@@ -43,7 +43,7 @@ export async function* recordsOf(
   if (destination !== undefined) return yield* documentsFor(destination, text, note)
   const others = new Set<string>()
   for await (const line of documentsOf(text, textBytesMax)) {
-    // Lines that a backup as text has beside its entries.
+    // Skips the lines of a text backup that are not entries.
     if (options.keyFields.length === 0 && 'text' in line) {
       if (line.text === '{"empty":true}') continue
       if (/^\{"blocked":"(?:[^"\\]|\\.){0,1000}","value":[^,]*\}$/.test(line.text)) {
@@ -65,7 +65,7 @@ export async function* recordsOf(
   }
 }
 
-/** @param head Decides if the name does not. Undefined: JSON. */
+/** @param head The file's first bytes, which decide if its name does not. Undefined: JSON. */
 function formatOf(file: string, head: Buffer | undefined): 'csv' | 'json' {
   const ending = extname(file).toLowerCase()
   if (ending === '.csv' || ending === '.tsv') return 'csv'

@@ -59,7 +59,7 @@ function readPlan(path: string): LifetimePlan {
     const plan: unknown = JSON.parse(text)
     if (isLifetimePlan(plan)) return plan
   } catch {
-    // The message below fits that, too.
+    // The error below also covers a file that cannot be parsed.
   }
   throw usage(`${path} is no plan of the workload lifetime; save the last line that a failed run prints`)
 }

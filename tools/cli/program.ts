@@ -454,7 +454,7 @@ const ofDocuments = (command: Command): Command =>
     .option('--collection <name>', 'work on the documents of this collection, instead of keys')
     .option(...rulesFile)
 
-/** @throws CommandExit if an option needs one, and there is none. */
+/** @throws CommandExit if an option needs a collection, and none is given. */
 function hasCollection(
   options: Readonly<Record<string, unknown>>,
   flags = ['rules', 'where', 'order-by', 'offset', 'after', 'query', 'explain'],

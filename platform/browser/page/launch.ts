@@ -3,12 +3,12 @@
  * still loads its own part, and asks for its locks.
  */
 
-/** Its text, the address of its module, a copy of that module, or a function that starts it. */
+/** A worker's script: its text, its module's URL, a copy of that module, or a start function. */
 export type Script = string | URL | Blob | (() => unknown)
 
 export interface Launched {
   readonly worker: Worker
-  /** For an address: whether the worker could import it. It hears no message before that. */
+  /** For a URL: whether the worker could import the script. It receives no message until then. */
   readonly imported?: Promise<boolean>
   /** Frees the copy of the script. The worker's first message does that, too. */
   revoke(): void
@@ -20,7 +20,7 @@ interface UrlPolicy {
 
 /** `early-start.ts` is a script of its own, so it has another copy of this module. */
 interface OfPage {
-  /** A page that lists its policies lets each be created once. */
+  /** Cached, because a page that lists its Trusted Types policies lets each be created once. */
   policy?: UrlPolicy | undefined
   /** By address: a worker that waits for its first user. Null once a worker has had one. */
   readonly ahead: Map<string, Launched | null>
@@ -34,7 +34,7 @@ function ofPage(): OfPage {
 
 export const isWorkerAhead = (): boolean => [...ofPage().ahead.values()].some(Boolean)
 
-/** Such a page may never be shown. */
+/** A prerendered page may never be shown. */
 const isPrerendered = (): boolean =>
   (globalThis as { document?: { readonly prerendering?: boolean } }).document?.prerendering === true
 

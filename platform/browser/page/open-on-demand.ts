@@ -90,7 +90,7 @@ export function listDatabases(options?: ListOptions): Promise<DatabaseInfo[]> {
 
 const loadStored = () => new Opening().run(() => loadPart(() => import('./stored-databases.ts'), 'listStored'))
 
-/** The order of the scripts is not worth more. A prerendered page gets no answer about locks. */
+/** Limits the wait for the lock query, which a prerendered page never gets an answer to. */
 const locksWaitMs = 50
 
 async function openWith<C extends CollectionDefinitions, M>(
@@ -143,7 +143,7 @@ function requestParts(options: OpenOptions): void {
   ])
 }
 
-/** They are checked later. */
+/** Does not validate the options. That happens later. */
 const optionsIn = (given: unknown): OpenOptions => (typeof given === 'string' ? { name: given } : Object(given))
 
 /** Whether the call will probably run the package's own worker. A client runs none. */

@@ -277,7 +277,7 @@ function assembleInPage(call: OpenCall, core: Backend, { runsPeer, ...assembly }
     onCreated(db) {
       call.opened = { db, runsPeer }
       opening.onEnd(() => void db.close().catch(() => {}))
-      // It captures, so that it runs before a shared tab gives up its link.
+      // The listener uses the capture phase, so it runs before a shared tab gives up its link.
       const onPageHide = ({ persisted }: PageTransitionEvent) => persisted || db.leavePresence()
       globalThis.addEventListener?.('pagehide', onPageHide, true)
       opening.onEnd(() => globalThis.removeEventListener?.('pagehide', onPageHide, true))
@@ -343,7 +343,7 @@ function endDeleted({ options, opening, opened, tell }: OpenCall): void {
 const pageLeft = (): HarmonyError =>
   new HarmonyError('CLOSED', 'the page was left while the database was opening; open it again')
 
-/** Once per document. */
+/** The warning about an empty database is given once per document. */
 let hasWarned = false
 function warnIfEmpty(name: string, core: Backend): void {
   const { cluster, status } = core.statusSnapshot()

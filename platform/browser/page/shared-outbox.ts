@@ -54,7 +54,7 @@ interface Schema extends DBSchema {
 
 interface Connection {
   readonly db: Promise<IDBPDatabase<Schema>>
-  /** Resolves when it is closed, and its lock is released. */
+  /** Resolves when the connection is closed and its locks are released. */
   end(): Promise<void>
 }
 
@@ -82,14 +82,14 @@ class SharedOutbox implements Outbox {
   private connection: Connection | undefined
   /** Calls that `close` waits for. */
   private readonly pending = new Set<Promise<unknown>>()
-  /** End the locks of openings that this tab holds or waits for. */
+  /** Callbacks that release the locks of openings which this tab holds or waits for. */
   private readonly atClose: (() => void)[] = []
   private closed = false
-  /** Of the last draft that this tab has added. */
+  /** The serial of the last draft that this tab has added. */
   private lastSerial = 0
   /** Fires when the page is frozen, and is replaced when it runs again. */
   private awake = new AbortController()
-  /** Called then. */
+  /** Callbacks to run when the page resumes. */
   private readonly sleepers: (() => void)[] = []
   /** The work of `exclusively` that runs, and the signal that takes its lock away. */
   private turn: { readonly lost: AbortSignal; readonly done: Promise<void> } | undefined
@@ -253,7 +253,7 @@ class SharedOutbox implements Outbox {
     return all! > batching!
   }
 
-  /** Each connection shares these locks. One of release 0.3 shares only the second. */
+  /** Each connection holds these locks in shared mode. Release 0.3 holds only the second. */
   private get lockNames(): readonly string[] {
     const database = nameIn(this.name) ?? this.name
     return [`harmonydb:batches:${database}`, draftsLockName(database)]
@@ -316,7 +316,7 @@ class SharedOutbox implements Outbox {
     }).finally(() => pings.close())
   }
 
-  /** A tab up to 0.5 ignores it, and keeps the lock until its upload has ended. */
+  /** Tabs up to 0.5 ignore this request, and keep the lock until their upload has ended. */
   interruptHolder(serial: number): void {
     const pings = this.pingChannel()
     pings.postMessage(serial)
@@ -341,7 +341,7 @@ class SharedOutbox implements Outbox {
     this.channel.close()
   }
 
-  /** Also for the calls that `close` waits for: another tab can send those drafts. */
+  /** Broadcasts changes, even during `close`, so that another tab can send those drafts. */
   private tell(changes: readonly OutboxChange[]): void {
     for (const [i, change] of changes.entries())
       this.channel.postMessage({ ...change, hasMore: i < changes.length - 1 } satisfies Message)
@@ -457,7 +457,7 @@ async function atOnce<Store, T>(
   return (await Promise.all([answer, transaction.done]))[0]
 }
 
-/** A key moves the key generator past it. No draft has a fraction, so none is overwritten. */
+/** Storing a key advances the key generator. The key has a fraction, so it overwrites no draft. */
 const skipPast = (store: IDBPObjectStore<Schema, ['drafts'], 'drafts', 'readwrite'>, serial: number) => [
   store.put({} as never, serial + 0.5),
   store.delete(serial + 0.5),

@@ -87,7 +87,7 @@ export interface HostOptions<C extends CollectionDefinitions = CollectionDefinit
    * Default: true.
    */
   readonly control?: boolean | undefined
-  /** Gets the errors that no caller is told. Default: `console.error`. */
+  /** Receives background errors, which reach no caller. Default: `console.error`. */
   readonly onError?: ((error: unknown, room: string | undefined) => void) | undefined
 }
 
@@ -209,7 +209,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
   if (fewFiles !== undefined) report(fewFiles, undefined)
 
   for (const { message, isLikelyMistake } of memberWarnings(rules)) {
-    // Apps raise alarms in `onError`, and open rules may be meant so.
+    // Apps raise alarms in `onError`, and permissive rules may be intentional.
     if (isLikelyMistake) report(new Error(message), undefined)
     else console.warn(`harmonydb host: ${message}`)
   }
@@ -249,7 +249,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
     ...front.mountable,
     rooms: core.rooms,
     started: core.started,
-    // Counted, because `session && { as }` must not give all rights to a request without a session.
+    // Tests the argument count: `session && { as }` must not give all rights without a session.
     use: <T>(room: string, run: (db: Database) => T | Promise<T>, ...options: { readonly as: User }[]) =>
       options.length === 0 ? core.use(room, run) : useAs(front.guests, room, run, options[0], draftsInMemory()),
     takeOverBackup: () => core.takeOverBackup(),
@@ -303,7 +303,7 @@ export function platformOn(disk: HostDisk, memoryBytes: number, clock: Clock): H
   // The remaining twelfth is for the filters of leaves, which take up to an eighth of a page cache.
   const cacheBudget = new CacheBudget((memoryBytes * 2) / 3)
   const commitBudget = new CommitBudget(memoryBytes / 4)
-  // One busy room may have as much as a database that is alone, if the others leave it that.
+  // One busy room may use as much cache as a standalone database, if the others leave enough.
   const cacheBytes = cacheBytesOf()
   return {
     clock,

@@ -95,7 +95,7 @@ function setAside(path: string): string {
   }
 }
 
-/** Unlike `deleteDatabase`, it takes a damaged directory, too. The registry has the truth. */
+/** Unlike `deleteDatabase`, this removes a damaged directory too. The registry is authoritative. */
 function remove(path: string): void {
   try {
     const found = fs.statSync(path, { throwIfNoEntry: false })

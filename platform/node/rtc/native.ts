@@ -72,7 +72,7 @@ export function keptCount(): number {
   return kept.size
 }
 
-/** The library offers no address of loopback and of this interface, which containers use. */
+/** The library offers no address of loopback or of this interface, which containers use. */
 const ignoredInterface = 'docker0'
 
 /**

@@ -143,7 +143,7 @@ const forgetDelayMs = 5_000
 
 interface NativeLink {
   channels(slot: number): Readonly<Record<Lane, HostChannel>>
-  /** Reads in an introduction whether the other side can move to TCP. */
+  /** Learns from an introduction whether the other side can move to TCP. */
   hear(message: Introduction | undefined): void
   /** The endpoint, which moves to TCP once the other side has proved itself. */
   movable(endpoint: Endpoint): Endpoint

@@ -29,7 +29,7 @@ export interface Lock {
   release(): void
 }
 
-/** As /proc/locks names them. */
+/** The kinds of file locks, as /proc/locks names them. */
 type LockKind = 'FLOCK' | 'OFDLCK'
 
 /** @throws HarmonyError LOCKED, VALIDATION; the system's errors. */

@@ -7,7 +7,7 @@ import { freeBytesOf } from '../free-space.ts'
 const mib = 2 ** 20
 /** A paused database continues only when its probe of 8 MiB fits. */
 const reserveBytes = { min: 9 * mib, max: 12 * mib } as const
-/** Below this, all rooms together are not worth the reserve. */
+/** While all rooms together are smaller than this, no reserve is kept. */
 const storedBytesMin = 2 * mib
 
 export class Reserve {
@@ -30,7 +30,7 @@ export class Reserve {
     if (this.state === 'absent' && bytes >= storedBytesMin) this.take()
   }
 
-  /** For one caller at a time. */
+  /** Frees the reserve while `work` runs. Only one caller at a time may use this. */
   async lend<T>(work: () => Promise<T>): Promise<T> {
     rmSync(this.path, { force: true })
     this.state = 'lent'
@@ -42,7 +42,7 @@ export class Reserve {
     }
   }
 
-  /** Without the space, the next write tries again. */
+  /** Creates the reserve file. If space is short, the next write tries again. */
   private take(): void {
     const unfinished = `${this.path}.new`
     try {

@@ -41,7 +41,7 @@ import { barrierMs } from './timing.ts'
 
 export interface LifeOptions extends PeerOptions {
   readonly storeOptions: StoreOptions
-  /** The store is that of another process. The peer stops where it would replace or reopen it. */
+  /** The store belongs to another process. The peer stops instead of replacing or reopening it. */
   readonly adopted?: true
   /** Whether another store on this device has the data of the room, or may have. */
   readonly isHeldNearby?: (room: string) => boolean
@@ -68,7 +68,7 @@ export interface LifeOptions extends PeerOptions {
 const tick: Event = { type: 'tick' }
 
 export class Life {
-  /** The same through all peers, so that no time limit moves when one replaces another. */
+  /** Shared by successive peers, so that no time limit moves when one replaces another. */
   readonly clientClock: AwakeClock
   /** The runs in the names of snapshots: all, and those from before a fork was dropped. */
   readonly runs = { all: new Set<string>(), dropped: new Set<string>() }
@@ -128,7 +128,7 @@ export class Life {
     return true
   }
 
-  /** Call it when the answer of `hasStagedData` is first known. */
+  /** Call this when the answer of `hasStagedData` is first known. */
   refresh(): void {
     this.send(tick)
   }
@@ -388,10 +388,10 @@ export class Life {
       acknowledged,
       clientClock: this.clientClock,
       state: () => this.state,
-      // After damage, a part may be in the room already, and only the room knows which.
+      // After damage, some staged data may be in the room already, and only the room knows which.
       hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
       awaitsRoom: () => this.options.awaitsRoom?.() === true,
-      // Within the peer's constructor, the machine cannot look at it yet.
+      // Inside the peer's constructor, the machine cannot read the peer's view yet.
       onView: () =>
         this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),
       onRefused: error => this.send({ type: 'refused', error }),

@@ -21,7 +21,7 @@ export interface Vitals {
   isForked(): boolean
   /** The log that was found on disk is applied. */
   isRestored(): boolean
-  /** The superblock says so. */
+  /** The superblock records that the peer has left its room. */
   hasLeftHome(): boolean
   /** The store was dropped for a room, and has received none of its data. */
   awaitsData(): boolean

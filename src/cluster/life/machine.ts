@@ -137,7 +137,7 @@ type Caller =
 export interface Visit {
   readonly desired: DesiredRoom
   readonly sinceMs: number
-  /** `member` and `admitting` (it waits for the data of its cluster) skip `looking`. */
+  /** The origins `member` and `admitting` (waiting for its cluster's data) skip `looking`. */
   readonly origin: Origin | 'member' | 'admitting'
   /** No caller waits for the whole join. */
   readonly inBackground: boolean
@@ -214,7 +214,7 @@ interface Member extends Inside {
 /** A member waits for a leader of the cluster to which it gives way (ROOM15). */
 interface Yielding {
   readonly type: 'yielding'
-  /** Its desired state takes effect when the data are dropped. */
+  /** The visit's desired state takes effect when the data are dropped. */
   readonly visit: Visit
   readonly sinceMs: number
   /** Where the peer goes on if it keeps its data. */
@@ -233,7 +233,7 @@ interface Paused {
 export type Job =
   /** Closes the files and starts a paused peer from what is on disk. */
   | { readonly type: 'opening'; readonly full: FullDisk }
-  /** The same, but the peer becomes the only member of a new cluster (`peer-files/recover.ts`). */
+  /** Reopens the peer as the only member of a new cluster (`peer-files/recover.ts`). */
   | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId }
   /** Reopens a copied or restored store under a new id. The peer asks for admission (ROOM4). */
   | { readonly type: 'renaming' }
@@ -242,7 +242,7 @@ export type Job =
   | { readonly type: 'recording'; readonly home: KnownHome; readonly next: Outside | Paused | InRoom }
   /** Copies the data for a merge, before the peer drops them for the cluster `into`. */
   | { readonly type: 'saving'; readonly from: InRoom; readonly into: ClusterId }
-  /** The same for a cluster that has all its commits, so that local reads go on (STAGE8). */
+  /** Like `saving`, for a cluster that has all the peer's commits. Local reads go on (STAGE8). */
   | { readonly type: 'following'; readonly from: InRoom; readonly into: ClusterId }
   | Replacing
   /** An undefined `kind` is the usual departure of a peer that closes. */
@@ -256,7 +256,7 @@ export type Job =
 /** The peer starts empty. It waits for admission to `into`, or else is a cluster of its own. */
 type Replacing = { readonly type: 'replacing'; readonly into: ClusterId | undefined } & (
   | { readonly what: 'history'; readonly next: Outside | Asking }
-  /** With a new id, in new files. Files with `damage` are kept. */
+  /** Replaces the store by new files under a new id. Files with `damage` are kept. */
   | { readonly what: 'store'; readonly damage: HarmonyError | undefined; readonly failures: number }
 )
 
@@ -694,7 +694,7 @@ const failedAgain = ({ why, failures }: FullDisk): FullDisk => ({ why, failures:
 
 function enter(machine: Machine, given: DesiredRoom): void {
   const { view, now } = machine
-  // The peer gets its data back while it looks, and they must not keep it out then.
+  // The peer gets its data back while it looks, and those data must not keep it out of the room.
   const resumesMerge = view.hasStagedData && !view.hasData && given.options.onConflict === 'fail'
   const desired = resumesMerge ? withOptions(given, { onConflict: 'merge' }) : given
   const { options, room } = desired
@@ -714,7 +714,7 @@ function enter(machine: Machine, given: DesiredRoom): void {
   if (origin === 'admitting') return go(machine, asking(machine, visit))
   if (options.bootstrap === 'settled' && origin !== 'forked') {
     const member: Member = { type: 'member', visit, askedMs: never, proposedMs: never }
-    // The home of an adopted replica is its owner's to write.
+    // Only the owner of an adopted replica writes its home.
     return machine.role === 'adopted' ? go(machine, member) : record(machine, 'member', member)
   }
   // LIFE9
@@ -814,7 +814,7 @@ function advanceLooking(machine: Machine, earlier: Looking): void {
 /** ROOM13 */
 function awaitLeader(machine: Machine, phase: Looking, best: ClusterId): void {
   const { view, now } = machine
-  // ROOM6: it has admitted a peer since it entered.
+  // ROOM6: this peer has admitted another since it entered.
   if (phase.visit.origin === 'alone' && view.membership.hasOtherMembers) return becomeMember(machine, phase.visit)
   const waitedMs = now - phase.sinceMs
   const isReady = !(view.hasData || view.hasStagedData) || view.isLed(best)
@@ -1030,7 +1030,7 @@ function advanceInRoom(machine: Machine, earlier: CatchingUp | Member): void {
     const isOwner = bootstrap === 'settled' || (claimsRoom(visit) && !other.hasServer)
     const stays = isOwner || view.membership.hasOtherMembers || visit.origin === 'member'
     const isFinal = !stays && phase.type === 'catchingUp'
-    // The other cluster was still empty, or out of sight, when this peer entered.
+    // The other cluster was still empty, or not linked, when this peer entered.
     if (isFinal && visit.origin === 'alone' && onConflict !== 'fail')
       return go(machine, looking(machine, visit, undefined))
     const error = messages.recovered(view.cluster, other.cluster) ?? messages.twoDatabases(room, other.cluster, stays)
@@ -1156,7 +1156,7 @@ function giveUpRoom(machine: Machine, error: HarmonyError): void {
   machine.desired = left === undefined ? { type: 'none' } : { type: 'left', room: left.room }
 }
 
-// What a state says
+// Queries on the state
 
 const isWaiting = ({ callers }: State, type: Caller['type']): boolean => callers.some(caller => caller.type === type)
 

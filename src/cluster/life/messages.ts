@@ -93,7 +93,7 @@ const foreignData = (room: string): string =>
 const kinAway = (room: string): string =>
   `this peer has left the room "${room}", and finds none of the members that it left there`
 
-/** For the verdict `conflict`. */
+/** The error for the verdict `conflict`. */
 export function conflict(origin: Origin, room: string, other: ClusterId): HarmonyError {
   if (origin === 'alone') return twoDatabases(room, other, false)
   if (origin === 'forked') return forked()
@@ -105,7 +105,7 @@ export function conflict(origin: Origin, room: string, other: ClusterId): Harmon
   return new HarmonyError('ROOM_CONFLICT', message[origin])
 }
 
-/** For the verdict `nobody`. */
+/** The error for the verdict `nobody`. */
 export function nobody(origin: Origin, room: string, isAwaited: boolean, isByLink = false): HarmonyError {
   if (isByLink && origin === 'alone') {
     const next = isAwaited ? ', and join again' : '. This peer goes on looking'

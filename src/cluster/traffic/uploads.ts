@@ -29,14 +29,14 @@ import {
 import { longPuts, readValues } from './bases.ts'
 import { abandonedParts, newParts, planUpload, type UploadPlan } from './upload-plan.ts'
 
-/** The window follows the line, so that a read waits behind about this much of an upload. */
+/** The window adapts to the link, so that a read waits about this long behind an upload. */
 const delayMsMax = 1000
 const windowBytes = { min: 64 * 1024, max: 4 * 1024 * 1024 }
 const partTimeoutMs = 120_000
 const sweepEveryMs = 10_000
 
 export interface UploadPolicy {
-  /** Some line is slow enough for parts, and none would carry the write twice. */
+  /** Whether some link is slow enough for parts, and none would carry the write twice. */
   isUseful(): boolean
   /** Undefined without a limit. */
   freeBytes(): number | undefined
@@ -79,7 +79,7 @@ const mayBeCommitted = ({ request }: Held): boolean => request.name?.isRepeated 
 
 export class Uploads {
   private readonly host: UploadsHost
-  /** In order. Only the first one is past `waiting`. */
+  /** The held writes, in order. Only the first one is past `waiting`. */
   private readonly held = new Set<Held>()
   private heldBytes = 0
   private sweepMs = 0
@@ -133,7 +133,7 @@ export class Uploads {
     this.failAll(timeoutError, held => chosen.includes(held))
   }
 
-  /** Before a new history, `Writes` gets them all, and decides which ones go on there. */
+  /** Before a new history, passes the held writes to `Writes`, which decides which ones go on. */
   releaseAll(): void {
     for (const held of this.held) if (held.stage !== 'committing') this.release(held)
   }
@@ -176,7 +176,7 @@ export class Uploads {
       if (!stored.ok) return this.fail(held, stored.error)
       if (!this.held.has(held)) return
       const plan = planUpload(parts, stored.value, clock.wall())
-      // The leader refuses it at once, instead of after most of its parts.
+      // The leader refuses a whole write at once, instead of after most of its parts.
       if (held.bytes - plan.storedBytes > (freeBytes() ?? Number.POSITIVE_INFINITY)) return this.goWhole(held)
       held.stage = { plan, next: 0, done: plan.storedBytes, inflight: 0, window: 2 * windowBytes.min }
       this.send(held, held.stage)
@@ -190,7 +190,7 @@ export class Uploads {
     for (const each of this.held)
       if (each.timeoutMs > strictTimeoutMsMax) each.deadlineMs = sentMs + each.timeoutMs + hiddenMs(total)
     host.onProgress()
-    // A listener may have stopped it.
+    // A progress listener may have stopped the upload.
     if (!this.held.has(held)) return
     if (sending.done === total) return this.commit(held, sending.plan)
     while (sending.inflight < sending.window && sending.next < missing.length) {

@@ -38,7 +38,7 @@ export class LevelGate {
   /** The result of the latest search for `laterRows`. */
   private hasLaterRows = false
 
-  /** @param engine That of space 0. */
+  /** @param engine The engine of space 0. */
   constructor(host: VotersHost, engine: Pick<GroupEngine, 'read'>) {
     this.host = host
     this.engine = engine

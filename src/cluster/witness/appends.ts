@@ -17,11 +17,11 @@ import { basesOf, longPuts, partKeysOf, readValues, writesIn } from '../traffic/
 import { type Base, pack } from '../traffic/packed.ts'
 
 /**
- * No command begins with it. The kind of the entry stays, so that 0.4 reads on to the configuration
- * that tells it of the level.
+ * No command begins with this byte. The entry keeps its kind, so that release 0.4 reads on to the
+ * configuration that tells it of the level.
  */
 export const packedMark = 0xff
-/** A shorter value goes whole rather than wait a round trip for its base. */
+/** A shorter value is sent whole, instead of waiting a round trip for its delta base. */
 export const awaitedBytesMin = 4096
 
 export type Append = Extract<Message, { type: 'append' }>
@@ -38,18 +38,18 @@ export interface AppendsHost {
 
 interface Sent {
   readonly entry: Entry
-  /** What it may change. Decoded when it is first needed. */
+  /** The keys that the entry may change. Decoded on first use. */
   keys?: ReadonlySet<string>
 }
 
-/** Yields how to wait. */
+/** A generator that yields a function whenever it has to wait. That function calls `resume`. */
 type Steps<T = void> = Generator<(resume: () => void) => void, T>
 
 export class Appends {
   private readonly host: AppendsHost
-  /** The first one is being sent. A reset replaces the list. */
+  /** The first append is being sent. A reset replaces the list. */
   private queue: Append[] = []
-  /** Consecutive entries of one leadership that have left, as far as they are not applied. */
+  /** Consecutive entries of one leadership that were sent and are not applied yet. */
   private sent: Sent[] = []
   private term = 0
 

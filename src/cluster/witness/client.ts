@@ -59,7 +59,7 @@ export interface WitnessClientHost extends Pick<ConnectionHost, 'isReturning' | 
   guarded(run: () => void): void
   forked(isRedundant: () => boolean): void
   onSameId(): void
-  /** Raft messages can pass to this witness from now on, or to none. */
+  /** From now on, Raft messages can pass to this witness. Undefined: to no witness. */
   onLink(witness: PeerId | undefined): void
   onChange(): void
   report(error: HarmonyError): void
@@ -98,7 +98,7 @@ export class WitnessClient {
     this.shrinking = new Shrinking({ read: (...read) => host.engine.read(...read) })
   }
 
-  /** Returns the rendezvous for the mesh. */
+  /** Connects to the witnesses, and returns the rendezvous for the mesh. */
   open({ room, secret, rendezvous, mesh }: PeerJoin): readonly Rendezvous[] {
     if (this.host.startTransfer === undefined || mesh !== undefined || !isGeneratedSecret(secret)) return rendezvous
     const { platform, self, guarded, replica } = this.host
@@ -143,7 +143,7 @@ export class WitnessClient {
 
   // What the peer asks
 
-  /** The room has a generated secret, and links of its own. */
+  /** A witness is possible: the room has a generated secret, and links of its own. */
   get isPossible(): boolean {
     return this.stay !== undefined
   }
@@ -195,7 +195,7 @@ export class WitnessClient {
     return this.session?.isChecked === true
   }
 
-  /** The log is that of a cluster, as the life machine sees a linked member. */
+  /** The witness and its log, which the life machine treats like a linked member of a cluster. */
   get view(): WitnessView | undefined {
     const report = this.server?.report
     if (report === undefined) return undefined
@@ -225,7 +225,7 @@ export class WitnessClient {
     return this.host.compresses() && (this.host.replica()?.status().level ?? 0) >= formatLevels.packedEntry
   }
 
-  /** Only of the first snapshot. Nobody waits for a later one. */
+  /** The upload progress of the first snapshot. No caller waits for a later one. */
   get uploaded(): Progress | undefined {
     const { storedBytes: done, bytes: total = 0 } = this.transfer ?? {}
     return done === undefined || this.session !== undefined ? undefined : { done, total }
@@ -262,7 +262,7 @@ export class WitnessClient {
     return transfer?.kind === 'download' ? transfer.host.connection.arrivals : (session?.pulledEntries ?? 0)
   }
 
-  /** Grows with each sign of life. Undefined unless Raft messages can pass to this id. */
+  /** Counts arrivals from the witness. Undefined unless Raft messages can pass to this id. */
   arrivalsFrom(id: PeerId): number | undefined {
     return this.session?.id === id && this.session.isChecked ? this.session.host.connection.arrivals : undefined
   }
@@ -305,7 +305,7 @@ export class WitnessClient {
     return isRefused ? 'quota' : 'pending'
   }
 
-  /** A caller asks again, so the last upload no longer gives the answer. */
+  /** Forgets that the last upload was declined, because a caller asks again. */
   retry(): void {
     this.declined = undefined
     this.retryMs = undefined

@@ -3,9 +3,9 @@
  * that are deleted a moment later.
  */
 
-/** An edit of a text is no deletion. */
+/** A smaller decrease, as from editing a text, does not count as a deletion. */
 const deletedBytesMin = 1024
-/** A user who clears out photos looks at each for a moment. */
+/** Deletions with a shorter pause form one series, as when a user clears out photos. */
 const pauseMs = 5_000
 const delayMsMax = 30_000
 
@@ -16,9 +16,9 @@ export class Deletions {
   private dueMs: number | undefined
 
   /**
-   * Call it after each change, and on each tick.
+   * Call this after each change, and on each tick.
    * @param isDue A snapshot is due.
-   * @returns Whether it has to wait.
+   * @returns Whether the snapshot has to wait.
    */
   delays(isDue: boolean, dataBytes: number, nowMs: number): boolean {
     if (this.dataBytes - dataBytes >= deletedBytesMin) this.deletedMs = nowMs

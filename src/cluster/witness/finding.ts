@@ -60,7 +60,7 @@ function findingIn(report: Report, cluster: ClusterId, own: Own | undefined): Fi
   const isRecovered = predecessors.length > 0
   if (manifest === undefined) {
     const { tombstone } = state
-    // A new wish may be of another cluster than the tombstone, so its index says nothing.
+    // A new request for a witness may be from another cluster, so the indexes do not compare.
     const isOver = ({ log, lastIndex }: Tombstone): boolean =>
       id === undefined ||
       id === log ||

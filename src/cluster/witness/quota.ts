@@ -19,10 +19,10 @@ export interface Usage extends Pick<Answer<'state'>, 'allowedBytes' | 'reserveBy
   readonly dataBytes: number
 }
 
-/** With its header and its encryption. */
+/** The overhead of an entry, including its header and its encryption. */
 export const entryCostBytes = entryOverheadBytes + 96
 const logBytesMin = 256 * 1024
-/** A few seconds of work for a new device. */
+/** Replaying this much log takes a new device a few seconds. */
 const replayBytesMin = 256 * 1024 * 1024
 const unappliedBytesMax = 24 * 1024 * 1024
 const termsDue = 1024
@@ -59,7 +59,7 @@ const isScarce = (usage: Usage): boolean => usedBy(usage) > usage.allowedBytes -
 export const maySnapshotWait = (usage: Usage): boolean =>
   usage.log.terms < termsDue && usage.reserveBytes > 0 && !isScarce(usage)
 
-/** @param isApplied All that the witness has. Otherwise new data would pass for garbage. */
+/** @param isApplied All entries on the witness are applied. If not, new data look like garbage. */
 export function isSnapshotDue(usage: Usage, isApplied: boolean): boolean {
   const { log, reserveBytes } = usage
   const used = usedBy(usage)
@@ -70,7 +70,7 @@ export function isSnapshotDue(usage: Usage, isApplied: boolean): boolean {
 
 export interface Cost {
   readonly bytes: number
-  /** `mixed`: it deletes and writes a little, or it makes the data smaller. */
+  /** `mixed`: the command deletes and writes a little, or makes the data smaller. */
   readonly kind: 'delete' | 'mixed' | 'put'
 }
 
@@ -83,7 +83,7 @@ export function costOf({ writes }: WritesCommand): Cost {
     for (const op of ops) sizes[op.type] += op.key.length + (op.type === 'put' ? op.value.length + 12 : 4)
     if (sizes.put > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)) kind = 'put'
     else if (kind === 'delete' && write.ops.some(({ type }) => type === 'put')) kind = 'mixed'
-    // Its parts are paid for.
+    // The uploaded parts of this write were counted already.
     const parts = ops.filter(({ type, key }) => type === 'delete' && isPartKey(key))
     bytes -= Math.min(
       sizes.put,
@@ -98,7 +98,7 @@ export function costOf({ writes }: WritesCommand): Cost {
 }
 
 /**
- * `snapshot`: it may fit after one. `wait`: the entries on their way decide.
+ * `snapshot`: the write may fit after a snapshot. `wait`: the entries in flight decide.
  * @param isSettled All entries are applied, so `usage.growth` is exact.
  */
 export function admission(usage: Usage, { bytes, kind }: Cost, unconfirmedBytes: number, isSettled: boolean) {

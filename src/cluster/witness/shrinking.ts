@@ -17,7 +17,7 @@ import { awaitedBytesMin } from './appends.ts'
 /** `copiedBytes`: what a packed entry takes from the former values, and so does not store. */
 type Verdict = { readonly copiedBytes: number } | 'grows' | 'reading'
 
-/** Of a copy in a delta, with a margin. */
+/** The size of a copy instruction in a delta, with a margin. */
 const matchBytes = 16
 
 export class Shrinking {
@@ -29,7 +29,7 @@ export class Shrinking {
     this.engine = engine
   }
 
-  /** Call it only while all entries are applied. */
+  /** Judges a command. Call this only while all entries are applied. */
   of({ session, writes }: WritesCommand, applied: Index): Verdict {
     if (this.known.applied !== applied) this.known = { applied, verdicts: new Map() }
     const { verdicts } = this.known

@@ -34,7 +34,7 @@ const patienceMs = 5_000
 const lookEveryMs = 100
 
 /**
- * @param join The latest one, also if it has failed.
+ * @param join The latest join, even if it has failed.
  * @param isWorking The peer is a member, and has a leader.
  */
 export async function diagnose(

@@ -60,7 +60,7 @@ export class Comparison {
     this.needsProof = needsProof
   }
 
-  /** Undefined: all is added. */
+  /** Returns undefined once all items are added. */
   async nextBatch(from: number): Promise<PlacedBatch | undefined> {
     return (await this.nextUnknown(from)) ?? this.lastBatch(from)
   }
@@ -93,7 +93,7 @@ export class Comparison {
     return undefined
   }
 
-  /** It stands for the deletions. A tab of 0.4 passes over it. */
+  /** The last batch stands for the deletions. A tab of 0.4 skips it. */
   private async lastBatch(from: number): Promise<PlacedBatch | undefined> {
     if (from === endOffset) return undefined
     const relations = await this.allRelations()

@@ -15,7 +15,7 @@ import { readFrom } from '../outcome.ts'
 import { entriesOf, pageOf } from '../page-read.ts'
 
 export interface FormerPage {
-  /** Its offset in the file. */
+  /** The page's offset in the file. */
   readonly at: number
   readonly first: Uint8Array
   readonly last: Uint8Array
@@ -25,8 +25,8 @@ type Loaded = Map<FormerPage, readonly Row[]>
 
 const cachedPagesMax = 32
 /**
- * No room writes a row this early, so no condition and no cache takes a former row for one of the
- * room.
+ * The version of all former rows. No room writes a row this early, so no condition and no cache
+ * takes a former row for one of the room.
  */
 const rowsAt = timestamp(1)
 
@@ -38,14 +38,14 @@ class CacheMiss {
   }
 }
 
-/** Of one space. */
+/** The former state of one space. */
 export class FormerState implements EngineSnapshot {
   readonly applied = index(0)
   readonly version = versionOf(rowsAt)
   private readonly pages: readonly FormerPage[]
   private readonly load: (at: number) => Promise<readonly Item[]>
   private readonly cache: Loaded = new Map()
-  /** Undefined once reads see the room. */
+  /** Callbacks for the end of this state. Undefined once reads see the room. */
   onEnd: Set<() => void> | undefined = new Set()
 
   constructor(pages: readonly FormerPage[], load: (at: number) => Promise<readonly Item[]>) {

@@ -34,7 +34,7 @@ function replicaOf({ replica, spaces }: Peer, space: Uint8Array): Replica | unde
   return row && spaces.get(row.group)?.replica
 }
 
-/** Empty if it is unknown. */
+/** The id of the epoch at this version. Empty if it is unknown. */
 function epochIdAt(replica: Replica | undefined, at: number): string {
   return epochAt(replica?.epochs ?? [], at)?.id ?? ''
 }

@@ -67,14 +67,14 @@ const leftBehind =
 export class Staging {
   private readonly host: StagingHost
   private readonly queue = new TaskQueue()
-  /** The oldest first. There are two from a copy until the new file is known to count for good. */
+  /** Oldest first. After a copy there are two files, until the new one is known to be final. */
   private files: StagingFile[] = []
   private lastNumber = 0
   /** The cluster to which the last file was added. */
   private addedTo: string | undefined
   /** What reads have used of a file, by the text of the space's name. */
   private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
-  /** Since the watermark has reached `from`, batches could be added, and none was. */
+  /** Set while batches could be added, but none was since the watermark reached `from`. */
   private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
   constructor(host: StagingHost) {
@@ -163,7 +163,7 @@ export class Staging {
     return state
   }
 
-  /** Call it when the peer or the files have changed. @param from Where the watermark is. */
+  /** Call this when the peer or the files have changed. @param from The watermark's position. */
   refresh(from = this.stall?.from ?? 0): void {
     const { fileToShow: file, shown } = this
     if (shown !== undefined && shown.file !== file) {
@@ -231,7 +231,7 @@ export class Staging {
       const file = await (isRedundant ? copy() : drained.then(copy)).catch(again).catch(error => void end(error))
       if (file === undefined) return
       end(undefined)
-      // It must not come to count when the data are dropped for another reason.
+      // The new file must not take effect if the data are later dropped for another reason.
       if (life.peer.cluster === origin && life.current.phase.type !== 'replacing')
         await this.keepOnly(this.current).catch(() => {})
     })

@@ -18,7 +18,7 @@ export function endOfHistory({ peer, store }: Life, isWhole: boolean): FormerRoo
   return { room, cluster, index: Math.max(sealedIndex, replica.status().commit), at: replica.stateTimestamp }
 }
 
-/** A witness that was put back uses the numbers again, so they can only refuse. */
+/** Whether the peer has commits past the old room's end. False proves nothing after a restore. */
 export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
   const end = former.find(({ cluster }) => cluster === peer.cluster)
   const own = peer.replica?.position()

@@ -17,7 +17,7 @@ import { isWitnessed } from '../../raft/configuration.ts'
 import { changeIds, type Rows } from './rows.ts'
 
 export const lookEveryMs = 20
-/** Without a sign of progress. */
+/** How long a seal may go without a sign of progress. */
 export const patienceMs = 10_000
 /** A server of 0.4 closes the pipe at a request that it does not know. */
 export const unansweredPipesMax = 2
@@ -69,7 +69,7 @@ export async function seal(life: Life, rows: Rows, options: () => SealOptions | 
   }
 }
 
-/** Undefined: it is under way. */
+/** The result of a step. Undefined: the step is under way. */
 type Step = 'done' | HarmonyError | undefined
 
 /** @param asked The reports of the pipes on which the request was sent. */

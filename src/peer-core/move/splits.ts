@@ -24,7 +24,7 @@ const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 export const noteSplit = (rows: Rows, from: string, copy: string): Promise<void> =>
   changeIds(rows, splitsRow, ids => (ids.at(-1) === copy ? undefined : [...ids, from, copy].slice(-2 * splitsMax)))
 
-/** For a new store of the same device. @param own The value of the row in its former one. */
+/** Copies the row into a new store of the same device. @param own Its value in the former store. */
 export const keepSplits = (rows: Rows, own: Uint8Array): Promise<void> =>
   changeIds(rows, splitsRow, ids => (ids.length === 0 ? decodeIds(own) : undefined))
 
@@ -38,7 +38,7 @@ export async function hasMergedBranches(rows: Pick<Data, 'getMany'>): Promise<bo
   return rawRows(await rows.getMany([branchesRow], locally))[0] !== undefined
 }
 
-/** It needs no network. */
+/** Whether these data have split from this cluster. Reads locally, without the network. */
 export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string): Promise<boolean> {
   const ids = await splitsIn(rows, locally)
   return ids.some((id, at) => at % 2 === 0 && id === cluster && ids[at + 1] !== cluster)

@@ -53,7 +53,7 @@ export function sealAgain(host: VisitHost, join: CoreJoin): Promise<boolean> {
   })
 }
 
-/** @param look Returns the result, or undefined to wait. It has to decide once it is late. */
+/** @param look Returns the result, or undefined to wait. Once `isLate`, it must return a result. */
 async function visit<T>(
   { life, platform, rendezvous }: VisitHost,
   join: CoreJoin,

@@ -28,9 +28,9 @@ export const isStepOfMerge = ({ ops }: Changes): boolean => ops.some(({ key }) =
 export const changesData = (write: Changes): boolean =>
   (write.additions !== undefined || write.ops.some(isOfData)) && !isStepOfImport(write)
 
-/** The commit that sets the mark deletes the catalog, so this condition does for both. */
+/** The commit that sets the mark deletes the catalog, so a check of the catalog covers the mark. */
 export const checksCatalog = ({ checks }: Changes): boolean => checks.some(check => check.at > 0 && isCatalog(check))
 
-/** Wherever it lands amid an import, its effect is that of a write before or after the import. */
+/** Such a write, wherever it lands in an import, acts like a write before or after the import. */
 export const isSingleBlindChange = ({ ops, additions, checks, ranges }: Changes): boolean =>
   ops.length === 1 && additions === undefined && checks.length === 0 && !ranges?.length

@@ -23,13 +23,13 @@ import { type Changes, changesData, checksCatalog, isSingleBlindChange, isStepOf
 import { isMark } from './whole-view.ts'
 
 export interface ReadableHost {
-  /** Of the present peer. */
+  /** The clients of the present peer. */
   clients(): DataClients
   clock(): Pick<Clock, 'now' | 'after'>
   timeline(): string
   /** STAGE6. No other peer writes then, so this one decides alone. */
   isRestoring(): boolean
-  /** Of the database itself, for a named space. An import marks the spaces one after the other. */
+  /** For a named space, the state of the database itself. An import marks spaces one at a time. */
   home(): ReadableState | undefined
 }
 
@@ -37,7 +37,7 @@ export interface ReadableHost {
 const lookEveryMs = 50
 /** A plain import changes the row with each batch. It counts as running for this long after one. */
 const runningMs = 1000
-/** A new store has not had the row this early. */
+/** A check that fails: a new store has not had the row as early as version 1. */
 const neverHolds: WriteCheck = { key: importRow, at: timestamp(1) }
 const local = { consistency: 'local' } as const
 
@@ -49,7 +49,7 @@ export class ReadableState {
   /** The version of the row in that state, and when a plain import last changed it. */
   private rowAt: Timestamp = timestamp(0)
   private advancedMs = Number.NEGATIVE_INFINITY
-  /** In the order of their calls. */
+  /** The waiting calls, in the order in which they were made. */
   private readonly waiting = { reads: new Set<() => void>(), writes: new Set<() => void>() }
   private isLooking = false
 
@@ -123,7 +123,7 @@ export class ReadableState {
     return [{ key: importRow, at: this.rowAt }, ...checks]
   }
 
-  /** No condition on the row would hold for long enough. */
+  /** While an import runs, no condition on its row would hold for long enough. */
   private get isImportRunning(): boolean {
     return this.rowAt > 0 && this.host.clock().now() - this.advancedMs < runningMs
   }
@@ -169,7 +169,7 @@ export class ReadableState {
       this.host.clients().read(local, timeoutMsDefault, this.isUnmarked, found => {
         this.isLooking = false
         if (found === false || (found === true && this.isDatabaseIncomplete)) return this.lookSoon()
-        // Also after an error, which each call then meets itself.
+        // Calls resume after an error too. Each then gets that error itself.
         const due = [...writes, ...reads]
         writes.clear()
         reads.clear()

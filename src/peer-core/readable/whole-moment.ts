@@ -1,4 +1,4 @@
-/** WHOLE1 for a moment of several spaces. It must not wait while it holds back the import. */
+/** WHOLE1 for a moment of several spaces, which must not wait while it holds back the import. */
 import type { SpaceState } from '../../core-ports/ports.ts'
 import type { ReadableState } from './readable-state.ts'
 

@@ -3,7 +3,7 @@ import { importRow, isReplacingValue } from '../../core-ports/backup-rows.ts'
 import { headBytes } from '../../raft-group/versioned.ts'
 import type { Row, View } from '../../storage/engine.ts'
 
-/** @param row That of `importRow`. */
+/** @param row The row stored under `importRow`. */
 export const isMark = (row: Row | undefined): boolean =>
   row !== undefined && isReplacingValue(row.value, row.valueFrom + headBytes)
 

@@ -9,7 +9,7 @@ import type { WatchedCommit } from '../../cluster/clients/watchers.ts'
 import { importRow, isReplacingMark } from '../../core-ports/backup-rows.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 
-/** @param watching Its ranges include `importRange`. */
+/** @param watching A watch whose ranges include `importRange`. */
 export const wholeWatch = (watching: Watching): Watching => ({
   next: done => watching.next(result => done(result instanceof HarmonyError ? result : withoutImports(result))),
   requestProgress: () => watching.requestProgress(),

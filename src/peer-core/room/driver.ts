@@ -34,7 +34,7 @@ export interface RoomHost extends VisitHost {
   copy(): Omit<machine.Copy, 'isInherited'> | undefined
   join(join: CoreJoin): Promise<void>
   leave(): Promise<void>
-  /** For errors that no caller would see. */
+  /** Reports errors that no caller would see. */
   report(error: HarmonyError): void
   /** Another device has moved the room. */
   onMoved(): void
@@ -96,7 +96,7 @@ export class Room {
     return machine.isSwitching(this.state.links, this.view)
   }
 
-  /** Only for a link file that exists. */
+  /** Call this only if the link file exists. */
   async load(): Promise<void> {
     this.send({ type: 'loaded', links: await this.file.load() })
   }
@@ -287,13 +287,13 @@ export class Room {
       this.send({ type: 'resealed', cluster })
   }
 
-  /** With the options of the stay, which the platform's transport must keep. */
+  /** The join for a visit. It has the stay's options, which the platform's transport must keep. */
   private visitOf(link: string): CoreJoin {
     const { rtc, tcp } = this.view.last ?? {}
     return { ...coreJoin(link), rtc, tcp }
   }
 
-  /** Gives up after a while without progress, and without an error. */
+  /** Waits for `isDone`. After a while without progress, it returns without an error. */
   private async until(isDone: () => boolean, isBusy = () => false): Promise<void> {
     const { life } = this.host
     const clock = life.clientClock

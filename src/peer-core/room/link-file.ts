@@ -41,7 +41,7 @@ export class LinkFile {
    * See `JoinOptions.compress`. It holds until the application changes it, and `save` stores it.
    */
   compress: boolean | undefined
-  /** As of the last call, which may not be durable yet. */
+  /** The links as of the last call, which may not be durable yet. */
   private links: Links = {}
   private readonly directory: Directory
   private readonly queue = new TaskQueue()
@@ -52,7 +52,7 @@ export class LinkFile {
     this.directory = directory
   }
 
-  /** Only for a file that exists. */
+  /** Call this only if the file exists. */
   async load(): Promise<Links> {
     let others: Links = {}
     const file = await RecordFile.open(this.directory, linkFile, ({ content }) => {

@@ -53,7 +53,7 @@ import type { Links, Remembered } from './link-file.ts'
 export type CallId = number
 
 export interface State {
-  /** As of the last job `store` that has started. A leave forgets them at once. */
+  /** The links as of the last `store` job that has started. A leave forgets them at once. */
   readonly links: Links
   readonly change: Change | undefined
   /** The calls that have yet to be taken up, the oldest first. */
@@ -62,7 +62,7 @@ export interface State {
   readonly passed: readonly JoinCall[]
   /** The room of the last first join. A cancellation may cross its answer. */
   readonly joined: string | undefined
-  /** The cluster of whose seal the application knows. */
+  /** The cluster whose seal was reported to the application. */
   readonly told: string | undefined
   /** The cluster and the status of its witness at the last attempt of SEAL9. */
   readonly resealedAt: string | undefined
@@ -71,19 +71,19 @@ export interface State {
 export interface Change {
   /** `return` takes a failed change back. `resume` goes on with the stored link. */
   readonly kind: 'join' | 'share' | 'switch' | 'sealing' | 'founding' | 'leave' | 'resume' | 'remember' | 'return'
-  /** The first one runs. */
+  /** The remaining jobs. The first one is running. */
   readonly jobs: readonly Job[]
-  /** All get its outcome. */
+  /** The calls that get the outcome of this change. */
   readonly callers: readonly Call[]
-  /** The links and the stay from before it. */
+  /** The links and the stay from before this change. */
   readonly from: { readonly links: Links; readonly stay: CoreJoin | undefined }
-  /** Its outcome, once a job has failed. */
+  /** The outcome of the change, once a job has failed. */
   readonly error?: HarmonyError | undefined
 }
 
 export type Job =
   | { readonly type: 'store'; readonly links: Links }
-  /** `replaces`: it leaves the search for a room in the same turn (INVITE6). */
+  /** With `replaces`, the job also ends the search for a room, in the same turn (INVITE6). */
   | { readonly type: 'enter'; readonly join: CoreJoin; readonly replaces?: boolean }
   /** Marks the peer's cluster as ended, or takes that back. */
   | { readonly type: 'abandon'; readonly isAbandoned: boolean }
@@ -91,15 +91,15 @@ export type Job =
   | { readonly type: 'compare' | 'probe' | 'seal'; readonly link: string }
   /** Notes in the data that they are a copy of this cluster, which goes on. */
   | { readonly type: 'noteSplit'; readonly cluster: string }
-  /** The same for data that have been in another room, or that a merge has brought from one. */
+  /** Like `noteSplit`, for data that have been in another room, or were merged from one. */
   | { readonly type: 'noteOrigin'; readonly hasPast: boolean }
   | { readonly type: 'leave' | 'flush' | 'recover' }
 
 /** The staged copy of the data from before the store was dropped. */
 export interface Copy {
-  /** The cluster that they belonged to. */
+  /** The cluster that the data belonged to. */
   readonly origin: string
-  /** The room for which it was made has all of it (STAGE8). */
+  /** The room for which the copy was made already has all its data (STAGE8). */
   readonly isRedundant: boolean
   /** The peer's cluster was recovered from `origin`. */
   readonly isInherited: boolean
@@ -119,23 +119,23 @@ export interface View {
   readonly isMember: boolean
   /** The peer has left the room of its last stay. */
   readonly hasLeft: boolean
-  /** It is closing, or has stopped for good. */
+  /** The peer is closing, or has stopped for good. */
   readonly isOver: boolean
   /** The store is being dropped, which nothing can stop. */
   readonly isDropping: boolean
   readonly isForked: boolean
-  /** It is forked, or is giving way to another cluster in its room. */
+  /** The peer is forked, or is giving way to another cluster in its room. */
   readonly isRepairing: boolean
   readonly isSealed: boolean
-  /** The witness of its stay says that this room has moved. */
+  /** The witness of the present stay says that the room has moved. */
   readonly isTurnedAway: boolean
-  /** Sealed without a commit, so the store does not know it. */
+  /** The room was sealed without a commit, so the store has no record of the seal. */
   readonly isAbandoned: boolean
   /** See `holdsRequests` in `cluster/life/health.ts`. */
   readonly holdsRequests: boolean
   readonly hasOtherMembers: boolean
   readonly voters: CoreJoin['voters']
-  /** Undefined in a room without one. */
+  /** Undefined in a room without a witness. */
   readonly witness: 'ok' | 'lost' | 'other' | undefined
   readonly copy: Copy | undefined
   /** Where the peer's history ends. */
@@ -155,7 +155,7 @@ export type Call =
   | JoinCall
   /** A passed join has succeeded, and its options are to be stored. */
   | { readonly type: 'remember'; readonly id: CallId; readonly join: CoreJoin }
-  /** `isOverdue`: it no longer waits for a seal, which needs the network. */
+  /** `isOverdue`: the call no longer waits for a seal, which needs the network. */
   | { readonly type: 'share'; readonly id: CallId; readonly options: CoreShare; readonly isOverdue?: true }
   | { readonly type: 'move'; readonly id: CallId; readonly options: CoreMove }
   | { readonly type: 'leave'; readonly id: CallId }
@@ -163,7 +163,7 @@ export type Call =
   | { readonly type: 'cancel'; readonly id: CallId; readonly room: string }
 
 export interface Sealed {
-  /** The new one, with the end of the old history. */
+  /** The new link, which includes the end of the old history. */
   readonly link: string
   readonly isOnWitness: boolean
 }
@@ -326,9 +326,9 @@ function finish(machine: Machine, change: Change, { job, error, sealed }: Extrac
   const rest = { ...change, jobs: change.jobs.slice(1) }
   if (error === undefined) return sealed === undefined ? proceed(machine, rest) : foundAfter(machine, change, sealed)
   const failed = { ...rest, error: change.error ?? error }
-  // These go as far as they can.
+  // A leave and a return go on with their remaining jobs after a failure.
   if (change.kind === 'leave' || change.kind === 'return') return proceed(machine, failed)
-  // The next opening goes on. So does any call that needs the room which was to be founded.
+  // The next opening resumes the change. So does any call that needs the room to be founded.
   if (error.code === 'CLOSED' || change.kind === 'founding') return end(machine, failed)
   if (job.type === 'compare' && isInBackground(change)) {
     machine.effects.push({ type: 'report', error })
@@ -385,7 +385,7 @@ function turnBack({ links, view }: Machine, stay: CoreJoin | undefined): readonl
 
 // Calls
 
-/** It stops at a job that is about to start, because that changes the view. A tick follows. */
+/** Stops when a job is about to start, because a job changes the view. A tick follows. */
 function takeUpCalls(machine: Machine): void {
   for (let at = 0; at < machine.queue.length && !machine.effects.some(({ type }) => type === 'start'); ) {
     const { change, queue } = machine
@@ -413,18 +413,18 @@ function takeUpCalls(machine: Machine): void {
 }
 
 function mustWait(machine: Machine, change: Change, call: Call): boolean {
-  // A move joins one that is under way. It may correct the address of one that is only trying it.
+  // A second move shares the running one, but may correct its address while that is only probed.
   if (call.type === 'move' && isMoving(change)) return change.jobs[0]!.type === 'probe'
   // The database has to open, also if a full disk holds up its move.
   if (call.type === 'join' && change.kind === 'founding') return !changesNothing(machine, call.join)
   if (!isInterruptible(change)) return true
   if (call.type !== 'share') return false
-  // It returns the link that the change ends with.
+  // A share returns the link that the change ends with, so it waits.
   if (change.kind === 'sealing') return call.isOverdue !== true
   return change.callers.length > 0 || machine.view.stay === undefined
 }
 
-/** @throws HarmonyError It refuses the call. */
+/** @throws HarmonyError to refuse the call. */
 function takeUp(machine: Machine, call: Call): void {
   const { links, change, view } = machine
   switch (call.type) {
@@ -450,7 +450,7 @@ function takeUp(machine: Machine, call: Call): void {
   }
 }
 
-/** The link goes last. If a crash keeps it, the next start sees that the peer has left. */
+/** The link is removed last. If a crash keeps it, the next start sees that the peer has left. */
 function leaveRoom(machine: Machine, call: Call): void {
   machine.links = only(undefined, machine.links)
   machine.joined = undefined
@@ -489,7 +489,7 @@ function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void
 
 // Joins
 
-/** The join is that of a room which has moved. */
+/** Whether the join is for a room that has moved. */
 function changesNothing({ links: { remembered }, view }: Machine, join: CoreJoin): boolean {
   if (formerRoomIn(remembered?.link, join) !== undefined) return true
   if (remembered?.move === undefined) return false
@@ -519,7 +519,7 @@ function join(machine: Machine, given: JoinCall): void {
     machine.effects.push({ type: 'report', error })
     return answer(machine, call)
   }
-  // Its data were on their way into the room that has moved.
+  // The device's data were being merged into the room that has moved.
   const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(stay) } : join
   const next = linksFor(machine, asked)
   const jobs: Job[] = next === links ? [] : [store(next)]
@@ -559,7 +559,7 @@ function switchTo(machine: Machine, call: JoinCall): void {
   const { links, view } = machine
   const { link, onConflict } = call.join
   const isOwn = formerOf(link).some(({ cluster }) => cluster === view.cluster)
-  // Its data were on their way into the old room, and are its own.
+  // The device's own data were being merged into the old room.
   const isMerging = !isOwn && view.home.standing !== 'member' && onConflict === 'fail'
   const join = isMerging ? { ...call.join, onConflict: ownMerge(view.stay) } : call.join
   const before = isSwitching(links, view) ? links.before : withoutOwnMove(links.remembered)
@@ -574,7 +574,7 @@ function switchTo(machine: Machine, call: JoinCall): void {
   begin(machine, 'switch', jobs, [call])
 }
 
-/** Leaves the old room without a word to it. */
+/** Leaves the old room without notifying it. */
 const leaveFor = (join: CoreJoin, replaces: boolean): readonly Job[] => [
   abandon(true),
   ...(replaces ? [] : [leave()]),
@@ -657,7 +657,7 @@ function move(machine: Machine, call: Extract<Call, { type: 'move' }>): void {
   const signaling = call.options.signaling ?? present
   if (signaling === undefined) throw invalid('move needs via here: a link cannot carry an object with connect()')
   const old = links.remembered ?? rememberedOf(stay, stay.link ?? encodeLink({ ...stay, signaling: present ?? [] }))
-  // With the former rooms, so that a link that is too long fails before the seal.
+  // Includes the former rooms, so that a link that is too long fails before the seal.
   const former = [view.end, ...formerOf(old.link)].slice(0, formerRoomsMax)
   const link = encodeLink({ ...view.newRoom(signaling), former })
   const isUntried = view.witness !== undefined && !force && `${signaling}` !== `${present}`
@@ -729,7 +729,7 @@ function reseal(machine: Machine, links: readonly string[]): void {
   machine.resealedAt = at
 }
 
-// What a state says
+// Queries on the state
 
 /**
  * What becomes of the staged copy.
@@ -750,7 +750,7 @@ export function fateOf({ remembered }: Links, view: View): Fate | undefined {
     return isFollowed || copy.isInherited || view.stay?.onConflict === 'discard-local' ? 'delete' : 'add'
   }
   if (!isFollowed) return 'add'
-  // Its drafts would commit in a cluster of its own (ROOM14), and then conflict with the room.
+  // The copy's drafts would commit in a lone cluster (ROOM14), and then conflict with the room.
   if (view.home.standing !== 'member') return 'wait'
   return remembered!.onConflict === 'merge' ? 'add' : 'prove'
 }
@@ -763,7 +763,7 @@ export const isSwitching = ({ remembered }: Links, { home }: View): boolean =>
 export const hasMoved = ({ change }: State, view: View): boolean =>
   (change === undefined || !isMoving(change)) && (view.isSealed || (view.copy !== undefined && view.isTurnedAway))
 
-/** Undefined once the move was given up. Without a caller that could try again, it waits. */
+/** Undefined once the move was given up. A seal with no caller to retry it keeps waiting. */
 export function sealOptions({ change, links }: State, job: Job): { force: boolean; isAwaited: boolean } | undefined {
   const move = links.remembered?.move
   if (change?.jobs[0] !== job || move?.stage !== 'sealing') return undefined
@@ -840,7 +840,7 @@ export function joinOf({ move: _, ...remembered }: Remembered, view: View, stand
   return { ...join, bootstrap: at === 'member', onConflict, background: true }
 }
 
-/** Without what must happen only once. */
+/** The join without the options that must take effect only once. */
 const repeated = (join: CoreJoin): CoreJoin => ({
   ...join,
   voters: undefined,

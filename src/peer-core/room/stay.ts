@@ -27,13 +27,13 @@ export interface StayHost {
   readonly life: Life
   readonly platform: Pick<Platform, 'clock'>
   join(join: CoreJoin): Promise<void>
-  /** For errors that no caller would see. */
+  /** Reports errors that no caller would see. */
   report(error: unknown): void
 }
 
 /** The join that has made the life machine aim for its room. */
 interface Stay {
-  /** As the application has asked for it. */
+  /** The join as the application has asked for it. */
   readonly join: CoreJoin
   readonly sinceMs: number
   readonly joined: Promise<void>
@@ -46,7 +46,7 @@ export class Stays {
   private decided: { readonly join: CoreJoin; readonly onConflict: Decision; readonly untilMs: number } | undefined
   /** Counts the calls of `dropDecisions`. */
   private round = 0
-  /** Each looks whether a join in the background has ended. */
+  /** Callbacks that check whether a join in the background has ended. */
   private readonly waiting = new Set<() => void>()
 
   constructor(host: StayHost) {
@@ -88,13 +88,13 @@ export class Stays {
     if (verdict !== undefined && join.background !== true && !this.hasConflict)
       return Promise.reject(lostVoteError('ROOM_CONFLICT', verdict))
     const decides = join.onConflict !== 'fail' && this.hasConflict
-    // The life machine refuses any other.
+    // The life machine refuses any other join.
     return (hasLink || decides) && isIn(stay.join, join) ? this.joinAgain(stay, join) : this.host.join(join)
   }
 
   /** FORK5. Whatever fails, the peer keeps its link, with which the application can try again. */
   private async joinForked(join: CoreJoin): Promise<void> {
-    // The life machine refuses it.
+    // The life machine refuses this join.
     if (join.onConflict === 'fail' && join.background !== true) return this.host.join(join)
     const stay = this.current
     // A tab that only opens must not cancel the decision of another one.

@@ -105,7 +105,7 @@ export class PageEntries {
   restBytes(index: number): number {
     return this.isLong(index) ? this.view.getUint16(this.cell(index) + (this.leaf ? 2 : 6), true) : 0
   }
-  /** Of a long entry of a leaf. */
+  /** The length of the value of a long entry in a leaf. */
   valueBytes(index: number): number {
     return this.view.getUint32(this.cell(index) + 4, true)
   }
@@ -223,7 +223,7 @@ export class PageEntries {
     return long ? 12 : this.leaf ? 4 : 6
   }
 
-  /** Adds entries, which the caller has to fill in, and bytes; returns the offset of those. */
+  /** Reserves entries, which the caller fills in, and bytes. Returns the offset of the bytes. */
   private add(entries: number, bytes: number): number {
     const at = this.used
     this.used += bytes
@@ -237,7 +237,7 @@ export class PageEntries {
     }
     if (this.used > this.buffer.length) {
       const { buffer, pages } = this
-      // With room for what mostly follows: a page and a cell.
+      // Leaves room for what usually follows: a page and a cell.
       this.buffer = new Uint8Array(this.used + pages.pageBytes + pages.cellBytesMax)
       this.buffer.set(buffer)
       this.view = new DataView(this.buffer.buffer)

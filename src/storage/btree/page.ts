@@ -334,7 +334,7 @@ export class Pages {
     else this.view.setUint32(base + 16, this.dead(base) + length, true)
   }
 
-  /** For four bytes or more. A loop, because `fill` calls into the host. */
+  /** Zeroes four bytes or more. Uses a loop, because `fill` calls into the host. */
   private clear(from: number, to: number): void {
     const { view } = this
     for (let at = from; at < to - 4; at += 4) view.setInt32(at, 0)

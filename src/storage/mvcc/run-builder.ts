@@ -79,9 +79,9 @@ export class RunBuilder {
   private readonly keyBytes: number[] = []
   private readonly ends: number[] = []
   private count = 0
-  /** Size of their cells and slots, with whole keys. */
+  /** The size of the pending rows' cells and slots, with whole keys. */
   private used = 0
-  /** Length of the prefix that their keys share. */
+  /** The length of the prefix that the pending rows' keys share. */
   private shared = 0
   /** Rows that `addCopy` has copied. */
   private copies: Uint8Array<ArrayBuffer>

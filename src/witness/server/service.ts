@@ -10,7 +10,7 @@ import { claimDatabase, type Head, headsIn, usedBytesOf } from './store.ts'
 import { Workspace } from './workspace.ts'
 
 export interface WitnessServiceOptions {
-  /** With strict durability. The caller closes it after the service. */
+  /** A database with strict durability. The caller closes it after the service. */
   readonly db: Database
   readonly clock: Clock
   readonly limits?: Partial<WitnessLimits> | undefined
@@ -22,7 +22,7 @@ export interface WitnessServiceOptions {
 
 export interface WitnessStats {
   readonly rooms: number
-  /** As `totalBytesMax` counts them. */
+  /** The stored bytes, as `totalBytesMax` counts them. */
   readonly bytes: number
   readonly connections: number
   /** Devices, new rooms and writes that were refused. */
@@ -63,7 +63,7 @@ export class WitnessService {
   private readonly host: RoomHost & DeviceHost
   /** The heads that are counted for rooms whose last write has failed. */
   private readonly uncertain = new Map<string, Head | undefined>()
-  /** Also those that are being uploaded. */
+  /** Includes the rooms that are being uploaded. */
   private roomsWithRows = 0
   private heldBytes = 0
   private isAdmitting = true
@@ -130,7 +130,7 @@ export class WitnessService {
     return { ...this.counts, connections: this.devices.size }
   }
 
-  /** In the order of their names. */
+  /** Lists the rooms in the order of their names. */
   async *rooms(after = ''): AsyncGenerator<WitnessRoom> {
     for await (const [name, head] of headsIn(this.options.db, after)) {
       const kept = head.sealedBy !== undefined ? 'sealed' : head.log === undefined ? 'uploading' : 'stored'
@@ -205,7 +205,7 @@ export class WitnessService {
     return 'too many new rooms come from this address (limit newRoomsPerHourMax)'
   }
 
-  /** The address that holds most loses a connection, so it cannot keep the others out. */
+  /** Over the limit, the address that holds most loses a connection, so it cannot starve others. */
   private hold(bytes: number): void {
     this.heldBytes += bytes
     if (bytes <= 0 || this.heldBytes <= heldBytesMax) return

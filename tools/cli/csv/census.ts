@@ -13,7 +13,7 @@ export const isLetterCode = (text: string): boolean => /^\d+e\d+$/i.test(plain(t
 export class Census {
   filled = 0
   withDigits = 0
-  /** Numbers if this is the decimal mark. */
+  /** For each decimal mark, the number of cells that are numbers with it. */
   readonly with = { point: 0, comma: 0 }
   readonly onlyWith = { point: 0, comma: 0 }
   grouped = 0

@@ -7,7 +7,7 @@ import type { Result } from '../../../src/platform.ts'
 export interface DateOptions {
   /** The order in 01/02/2026. */
   readonly dates?: 'dmy' | 'mdy' | undefined
-  /** Of a date or time that names none. A date alone is otherwise midnight in UTC. */
+  /** The zone of a date or time that names none. By default, a date alone is midnight in UTC. */
   readonly zone?: 'utc' | 'local' | undefined
 }
 

@@ -21,9 +21,9 @@ import { type Column, type Field, fieldAt, nameOf, partsOf, type Reading, rowOf,
 import { fitToSchema } from './fit.ts'
 import { validatorAt, validatorOf } from './validator.ts'
 
-/** From each end of the collection. */
+/** How many documents are sampled from each end of the collection. */
 const sampleDocuments = 50
-/** The names within JSON may be data, and so have no bound. */
+/** Limits the column readers, because field names within JSON may be data, and so unbounded. */
 const readersMax = 1000
 
 /** @throws CommandExit, HarmonyError */
@@ -53,7 +53,7 @@ export async function destinationIn(
   const { dates, zone, decimal } = options
   const readingOf = (line: number): Reading => ({ dates, zone, line, columnOf: columnInJson })
 
-  /** Also for the JSON in a cell. */
+  /** Also used for the JSON within a cell. */
   function columnInJson(path: Path, value: unknown): Column | undefined {
     const name = [path.join('.'), nameOf(path)].find(one => named.has(one)) ?? nameOf(path)
     // The elements of a list that is JSON are not JSON once more.
@@ -177,7 +177,7 @@ function typesIn(documents: readonly Fields[]): ReadonlyMap<string, FieldType | 
   return types
 }
 
-/** All elements of a list have one place. That of a field at the top is its name. */
+/** All elements of a list share one place. The place of a top-level field is its name. */
 const placeOf = (path: Path): string => path.map(step => (typeof step === 'number' ? '' : step)).join('\0')
 
 /** `scan --json` prints `{ id, document }`. */

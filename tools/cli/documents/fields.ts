@@ -9,11 +9,11 @@ import { type FieldType, fieldTypes } from '../import-input.ts'
 
 export interface Field {
   readonly path: Path
-  /** It is text of CSV, and so has no type of its own. */
+  /** The field is the text of a CSV cell, and so has no type of its own. */
   readonly isCell: boolean
   /** The likeliest meaning first. The value `undefined` leaves the field out. */
   readonly meanings: Iterator<Result<unknown>, undefined>
-  /** Its meaning if it must have this type. */
+  /** The field's meaning if it must have this type. */
   as(type: FieldType): Result<unknown>
   /** The fields within one of its meanings. */
   partsOf(meaning: unknown): readonly Field[]
@@ -53,7 +53,7 @@ function read(
     return parsed?.ok ? parsed : undefined
   }
   if (type === 'boolean') {
-    // Spreadsheets write these in their own language.
+    // Spreadsheets write booleans in the user's language.
     if (/^(?:true|t|yes|y|1|wahr|vrai|verdadero|vero)$/i.test(text.trim())) return is(true)
     return /^(?:false|f|no|n|0|falsch|faux|falso)$/i.test(text.trim()) ? is(false) : undefined
   }

@@ -129,7 +129,7 @@ function coerced(value: unknown, type: Exclude<FieldType, 'json'>): unknown {
 class Losses {
   /** Missing values that have become 0, 1970 or "null". */
   readonly invented: Issue[] = []
-  /** With what each means in the type that the schema has made of it. */
+  /** The coerced fields, each with its meaning in the type that the schema has given it. */
   readonly coerced = new Map<Choice, unknown>()
   private readonly schema: Validator
   private readonly input: Fields

@@ -14,16 +14,16 @@ import type { CollectionOption } from '../document-commands.ts'
 import type { ImportOptions } from '../import-input.ts'
 
 export interface Validator {
-  /** As far as the schema tells them. */
+  /** The names of the fields, as far as the schema tells them. */
   readonly fields: readonly string[]
   /** @throws HarmonyError if the server does not answer. */
   validate(candidate: Candidate): Promise<Validated>
 }
 
-/** The server's users wait while it validates. */
+/** Limits one request, because the server's users wait while it validates. */
 const candidatesMax = 250
 
-/** @param server Has to agree, because the file with the rules may be outdated. */
+/** @param server Must accept the document too, because the rules file may be outdated. */
 export const validatorOf = (schema: CollectionDefinition['schema'], server: Validator | undefined): Validator => ({
   fields: fieldNamesOf(schema),
   async validate(candidate) {

@@ -21,7 +21,7 @@ const errorOf = ({ message, cause }: RuleCrash): HarmonyError =>
 
 export class Crashes {
   readonly all: RuleCrash[] = []
-  /** Those that a refusal has yet to show. One with a user stays, as its missing rights do. */
+  /** Crashes that no refusal has shown yet. One with a user stays: that user still lacks rights. */
   private readonly pending = new Set<RuleCrash>()
 
   add(crash: RuleCrash): void {
@@ -35,7 +35,7 @@ export class Crashes {
     if (crash !== undefined) throw errorOf(crash)
   }
 
-  /** For one device of this user. */
+  /** Returns the interceptor for one device of this user. */
   interceptorFor(user: string): Interceptor {
     const drafts = new Set<number>()
     return {
@@ -57,7 +57,7 @@ export class Crashes {
     const isDraft = sent?.type === 'answer' && drafts.has(sent.number)
     const answer = errorAnswer(new ForGuest(isDraft ? refusedBy(error.code, error.message) : error), () => {})
     if (sent?.type === 'refused') return encodeHostMessage({ ...sent, code: answer.code, message: answer.message })
-    // That code only tells the client to read again.
+    // SNAPSHOT_TOO_OLD only tells the client to read again.
     if (sent?.type !== 'answer' || sent.answer.type !== 'error' || sent.answer.code === 'SNAPSHOT_TOO_OLD') return bytes
     if (crash.user === undefined) this.pending.delete(crash)
     return encodeHostMessage({ ...sent, answer })
