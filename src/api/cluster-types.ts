@@ -306,7 +306,7 @@ export interface Member {
   role: 'voter' | 'learner'
   state: 'self' | 'connected' | 'connecting' | 'unreachable'
   kind: 'tab' | 'node' | 'unknown'
-  /** It joined with `role: 'server'`. False if this peer was never linked to it. */
+  /** True if the member joined with `role: 'server'`. False if this peer was never linked to it. */
   server: boolean
   /**
    * The room cannot write without this member. Losing a tab counts as losing its whole browser.

@@ -16,9 +16,7 @@ export interface AnyOf<V> {
 }
 
 type OfWords = { readonly words: readonly unknown[] }
-/**
- * Those that a range can be on. A search without `eq` needs none, like a query of a whole index.
- */
+/** The columns that a range can use. A search without `eq` needs none, like a whole-index query. */
 type Columns<D> = D extends OfWords
   ? D extends { readonly on: readonly [unknown, ...unknown[]] }
     ? undefined
@@ -75,7 +73,7 @@ type ByWords<T, I> = {
   [N in keyof I & string]: I[N] extends OfWords
     ? {
         index: N
-        /** Each of its words begins a word of the document. Without any, all documents match. */
+        /** Each word here must begin a word of the document. Without words, all documents match. */
         match?: string | null | undefined
       } & Equals<Choices<T, Searched<I[N]>>> &
         NoRange

@@ -10,12 +10,12 @@ import type { CoreOp } from './ports.ts'
 export const keysAndCatalog: ByteRange = { from: userKeys.from, to: systemRows.catalog.to }
 export const documents: ByteRange = rangeOf(systemRows.documents)
 
-/** What an empty database does not have. */
+/** The ranges in which an empty database has no rows. */
 export const dataRanges = rangesFor('data')
 export const replacedRanges = rangesFor('replaced')
 export const savedRanges = rangesFor('exported')
 
-/** Each read asks this, and most are of a user's key. */
+/** Whether an import replaces this key. Every read asks, so user keys have a fast path. */
 export const isReplaced = (key: Uint8Array): boolean =>
   key[0]! < systemTag ? key[0]! >= userKeys.from![0]! : isInRanges(key, replacedRanges)
 

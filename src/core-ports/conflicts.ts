@@ -44,7 +44,7 @@ export function retryableConflict(error: unknown): unknown {
 export class LostConflicts {
   private count = 0
   private lastMs = Number.NEGATIVE_INFINITY
-  /** Of the fastest attempt. */
+  /** The duration of the fastest attempt. */
   private attemptMs = Number.POSITIVE_INFINITY
 
   /**
@@ -59,7 +59,7 @@ export class LostConflicts {
     return nowMs + (this.count < 5 ? 1 : 1.5) * this.attemptMs
   }
 
-  /** After several conflicts, they are why the time or a rate limit has run out. */
+  /** After several conflicts, reports them as the reason why the time or a rate limit ran out. */
   explaining(error: unknown): unknown {
     const isSpent = (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'CONFLICT')) && error.retryable
     return isSpent && !error.maybeCommitted && this.count > 2 ? this.error(error.message, error) : error

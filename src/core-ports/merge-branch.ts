@@ -28,7 +28,7 @@ export type History = readonly Span[]
 /** The state that a device brings to a merge. */
 export interface Branch {
   readonly id: string
-  /** Its own, and those that were merged into it. */
+  /** The branch's own history, and the histories that were merged into it. */
   readonly histories: readonly History[]
   /** A row of these histories is missing only if it was deleted. */
   readonly isWhole: boolean
@@ -96,7 +96,7 @@ export function writeBranches(writer: ByteWriter, branches: readonly Branch[]): 
   return writer
 }
 
-/** Total: none after any error. */
+/** Never throws. Returns no branches if the bytes are malformed. */
 export function readBranches(reader: ByteReader): readonly Branch[] {
   const many = <T>(read: () => T): T[] => Array.from({ length: reader.count(1) }, read)
   const history = (): History => many(() => ({ id: reader.text(), first: reader.varint(), last: reader.varint() }))

@@ -51,7 +51,7 @@ export interface OriginNote extends Origin {
 export const encodeOrigin = ({ at, epoch, branch }: Origin): Uint8Array =>
   new ByteWriter(64).varint(at).text(epoch).text(branch).finish()
 
-/** Total. */
+/** Never throws. Undefined for an absent or malformed value. */
 export function decodeOrigin(value: Uint8Array | null | undefined, notedAt: number): OriginNote | undefined {
   if (!value) return undefined
   const reader = new ByteReader(value)

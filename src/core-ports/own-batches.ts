@@ -38,7 +38,7 @@ interface Listed {
   readonly indexes: readonly { readonly to?: string | undefined }[]
 }
 
-/** What the keys of a batch's items lack to be those of their rows. */
+/** The prefix that turns the keys of a batch's items into the keys of their rows. */
 export const prefixOfRows = (collection: MergeBatch['collection']): Uint8Array =>
   collection.length === 0 ? none : rowsOf((unwrap(decodeValue(collection)) as Listed).number).from!
 
@@ -56,7 +56,7 @@ export function prefixIn(catalog: Uint8Array | undefined, name: string): Uint8Ar
   return listed && rowsOf(listed.number).from
 }
 
-/** Of a row with this version. */
+/** The commits that wrote and last edited a row with this version. */
 export function provenanceOf(
   history: History,
   at: number,

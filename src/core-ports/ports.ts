@@ -31,8 +31,8 @@ import type { MergeBatch, PlacedBatch, RejectedItem } from './merge-batch.ts'
 
 export interface CoreReadOptions {
   /**
-   * It is for live results. They wait for the limits of a host. A peer without a whole state
-   * refuses them at once.
+   * True for reads of live results. They wait for the limits of a host. A peer without a whole
+   * state refuses them at once.
    */
   readonly isLive?: boolean
   readonly consistency: Exclude<Consistency, 'session'>
@@ -61,7 +61,7 @@ export interface CoreSnapshot {
   readonly version: string
   /** No commits lead to it, and no write shows in it. A watch from its version ends in `resync`. */
   readonly isDetached?: boolean | undefined
-  /** For a guest's live result: whether a read has taken rows for absent that are not known. */
+  /** For a guest's live result: whether a read has treated unknown rows as absent. */
   readonly isPartial?: (() => boolean) | undefined
 }
 
@@ -84,10 +84,7 @@ export interface CoreScan extends CoreReadOptions {
   readonly to: Uint8Array | undefined
   readonly reverse: boolean
   readonly keysOnly: boolean
-  /**
-   * ≥ 1. The page has at most this many entries. It may have fewer: `done` watermarks the last
-   * page.
-   */
+  /** ≥ 1. The page has at most this many entries. It may have fewer: `done` marks the last page. */
   readonly limit: number
   /** From the previous page. Undefined for the first one. */
   readonly continuation: { readonly snapshot: string; readonly after: Uint8Array } | undefined
@@ -145,7 +142,7 @@ export type CoreOp =
   | { readonly type: 'delete'; readonly key: Uint8Array }
 
 export interface CoreWrite {
-  /** Their values may change once the write has an answer. */
+  /** The values of these operations may change once the write has an answer. */
   readonly ops: readonly CoreOp[]
   /** Undefined, or at least one. They happen before `ops`. Refusals: BOUND, INVALID_VALUE. */
   readonly additions?: readonly Addition[] | undefined
@@ -154,7 +151,7 @@ export interface CoreWrite {
   readonly ranges?: readonly RangeCheck[] | undefined
   /** See `CorePart`. */
   readonly state?: string | undefined
-  /** Refused (CONFLICT) if the data have another one: see `Data.timeline`. */
+  /** The write fails with CONFLICT if the data has another timeline (`Data.timeline`). */
   readonly lineage?: string | undefined
   readonly idempotencyKey: string | undefined
   readonly timeoutMs: number
@@ -209,11 +206,11 @@ interface Watched {
 
 export interface CoreWatch extends Watched {
   /**
-   * It is for live results. They wait for the limits of a host, and get `resync` where the state
-   * stops being whole.
+   * True for the watch of live results. They wait for the limits of a host, and get `resync` where
+   * the state stops being whole.
    */
   readonly isLive?: boolean
-  /** It goes on with a `resync` if another peer replaces this one. Otherwise it fails then. */
+  /** If another peer replaces this one, the watch goes on with a `resync` instead of failing. */
   readonly isLasting?: boolean
   readonly timeoutMs: number
   /** For the database itself: watches all of these instead. */
@@ -287,7 +284,7 @@ export type CoreMove = Pick<CoreJoin, 'signaling'> & { readonly force: boolean }
 
 /** A merge that is not complete. */
 export interface CoreMerge {
-  /** Names its data. Undefined while the peer is not ready to add them. */
+  /** The id of the data to merge. Undefined while the peer is not ready to add it. */
   readonly id: string | undefined
 }
 
@@ -427,7 +424,7 @@ interface LiveHints {
 /** Reads, writes and watches in one space. A guest has these calls, too. */
 export interface Data extends Source, Peeks, LiveHints {
   readonly context: CoreContext
-  /** It also has the calls of `SpaceCore`, or for a database those of `Core`. */
+  /** True if this also has the calls of `SpaceCore`, or for a database those of `Core`. */
   readonly isPeer?: true
   /** The clock of the realm that this object is in. */
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after' | 'soon'> & {
@@ -586,8 +583,8 @@ export interface Membership {
 /** The witness of a room. */
 export interface Witnessing {
   /**
-   * @param waits False: it resolves once the room remembers the wish.
-   * @param packs Its log is compressed, unless `levelMax` forbids that.
+   * @param waits If false, the call resolves once the room has recorded the request.
+   * @param packs Compresses the witness's log, unless `levelMax` forbids that.
    */
   setWitness(isWanted: boolean, waits: boolean, packs?: boolean): Promise<void>
   /** What the witness lets the data grow by. Undefined if that is not known. */
@@ -629,7 +626,7 @@ export interface Merging {
   mergePiece(id: string, from: number): Promise<PlacedBatch | undefined>
   /** Stores that these items of the batch at this offset were refused, or are deferred. */
   mergeSetBack(id: string, at: number, rejectedItems: readonly RejectedItem[]): Promise<void>
-  /** Those of the keys that the peer lacked. @param collection Its name; empty for entries. */
+  /** Returns the keys that the peer lacked. @param collection Its name; empty for entries. */
   mergeLacking(
     id: string,
     space: Uint8Array,
@@ -661,7 +658,7 @@ export interface Presences {
 export interface GuestTab {
   readonly id: string
   readonly user: string
-  /** Why its host rules presence out. */
+  /** Why the guest's host does not allow presence. */
   readonly refusal: Error | undefined
   /** The host's limit for a request. */
   readonly messageBytes: number | undefined

@@ -20,12 +20,12 @@ export interface Watermark {
   readonly gaps?: Uint8Array | undefined
 }
 
-/** They are stored with each commit, also in a full room. The oldest are forgotten. */
+/** Gaps are stored with each commit, even in a full room. Beyond this, the oldest are dropped. */
 const gapsMax = 32
 /** Drafts this close before a committed one are of its opening, and were refused or withdrawn. */
 const margin = 64
 
-/** Total: damaged bytes have no gaps. */
+/** Never throws: damaged bytes decode to no gaps. */
 export function decodeGaps(bytes: unknown): readonly Gap[] {
   if (!(bytes instanceof Uint8Array)) return []
   const reader = new ByteReader(bytes)
@@ -77,7 +77,7 @@ export function commonGaps(ours: unknown, theirs: unknown): Uint8Array {
   return encodeGaps(decodeGaps(ours).flatMap(([a, b]) => others.map(([c, d]): Gap => [Math.max(a, c), Math.min(b, d)])))
 }
 
-/** Has passed all that either of two histories has. */
+/** The watermark that has passed every serial that either history has passed. */
 export function mergedWatermark(ours: Watermark, theirs: Watermark): Watermark & { readonly gaps: Uint8Array } {
   const serial = Math.max(ours.serial, theirs.serial)
   const open = (one: Watermark): Uint8Array => encodeGaps([...decodeGaps(one.gaps), [one.serial + 1, serial]])

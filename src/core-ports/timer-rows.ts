@@ -24,7 +24,7 @@ export interface TimerRow {
   /** New with each `schedule` (TIME4, TIME7). */
   readonly key: string
   readonly tries: number
-  /** Stands for the user whose call has caused it. A host shares its time by that (FAIR1). */
+  /** Identifies the user whose call caused the timer. A host divides its time by share (FAIR1). */
   readonly share?: number
   readonly error?: string
   readonly isFailed?: true
@@ -61,11 +61,11 @@ export const timerAt = (entry: EntryReader): TimerRow | undefined =>
 /** A row that keeps timers from beginning. */
 export interface Stop {
   readonly key: Uint8Array
-  /** Gets the decoded value of the row. Default: each value does. */
+  /** Decides from the row's decoded value whether the stop applies. Default: always. */
   readonly applies?: (value: unknown) => boolean
 }
 
-/** @param value Of its row. Undefined: that is absent. */
+/** @param value The value of the stop's row, or undefined if the row is absent. */
 export function isStoppedBy({ applies }: Stop, value: Uint8Array | undefined): boolean {
   if (value === undefined || applies === undefined) return value !== undefined
   const decoded = decodeValue(value)

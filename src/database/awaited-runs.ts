@@ -9,7 +9,7 @@ import type { Data } from '../core-ports/ports.ts'
 interface Run {
   readonly fn: object
   readonly reads: { readonly unanswered: number }
-  /** When it was last found to stall. */
+  /** When the run was last found to stall. */
   stalledMs?: number
 }
 

@@ -47,13 +47,13 @@ export type Fields = Readonly<Record<string, unknown>>
 export interface DraftTarget {
   /** Equal for the drafts of one document and version. */
   readonly document: string
-  /** This code has a newer version. */
+  /** True if this code has a newer schema version than the draft. */
   readonly isOld: boolean
   /** Undefined if the document is absent, or has been migrated. */
   read(entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>): Promise<Fields | undefined>
-  /** Gives away the document as the page had seen it last when this target was made. */
+  /** Hands over the document as the page had last seen it when this target was made. */
   takeShown(): () => Promise<Fields | undefined>
-  /** Later targets take this for what the page has seen last. */
+  /** Records the document as the last one that the page has seen, for later targets. */
   remember(document: Fields): void
   /** The fields for which the schema stores another value than the draft has. @throws VALIDATION */
   madeOn(base: Fields, committed?: Fields): Promise<Fields | undefined>
@@ -76,19 +76,19 @@ export type DocumentOutcome = 'written' | 'deleted' | 'not created'
 /** What drafts may have done to a document that the page reads now. */
 export interface Previews {
   mayWrite(): boolean
-  /** Whether it may exist only in a preview. */
+  /** Whether the document with this name may exist only in a preview. */
   mayCreate(name: string): boolean
 }
 
 export interface DraftDocuments {
-  /** Another text for each document. */
+  /** A unique name for the document. */
   nameOf(document: DocumentRef): string
-  /** Whether the page has seen it lately. A document that only a preview creates does not count. */
+  /** Whether the page has seen the document lately. One created only by a preview is excluded. */
   wasSeen(document: DocumentRef): boolean
   settle(name: string, outcome: DocumentOutcome): void
   /** As `Digests.parts`. */
   partsOf(document: Fields): readonly number[]
-  /** Returns them as they are stored, without a migration. @throws INVALID_KEY */
+  /** Returns the documents as they are stored, without a migration. @throws INVALID_KEY */
   read(
     collection: string,
     ids: readonly unknown[],
@@ -97,7 +97,7 @@ export interface DraftDocuments {
   ): Promise<readonly (Fields | undefined)[]>
 }
 
-/** What each collection of a transaction has for it. */
+/** The methods for drafts that each collection of a transaction has. */
 export interface DraftedWriter {
   /** Announces a later call of `drafted`, in a transaction that reads one state. */
   expectDraft(argument: unknown): void
@@ -106,7 +106,7 @@ export interface DraftedWriter {
 
 /** The place of a write among the drafts that may touch its collection. */
 export interface AmongDrafts {
-  /** Resolves when those are decided, or held by a full room. Undefined if there are none. */
+  /** Resolves when the earlier drafts are decided, or held by a full room. Undefined if none. */
   readonly earlier: Promise<unknown> | undefined
   admitLater(): void
 }
@@ -135,7 +135,7 @@ export interface CollectionLayer<C> {
   ): DraftedArgument
   /** Encodes which fields the schemas declare, for a host or another tab. */
   readonly fields: () => Uint8Array
-  /** @param ofAuthor Its `fields`. */
+  /** @param ofAuthor The `fields` of the page that made the call. */
   authorCheck(ofAuthor: Uint8Array): AuthorCheck
   /** From this call on, the layer remembers the documents that the page has seen last. */
   draftTargets(previews: Previews): DraftTargets
@@ -151,10 +151,10 @@ export interface SpaceDocuments<C> {
   readonly collections: Collections<C>
   /** Whether a migration or an index cannot go on, as with a document that does not fit. */
   isBuildStuck(): boolean
-  /** The same ones inside a transaction. Called at most once for each. */
+  /** The collections inside a transaction. Called at most once per transaction. */
   within(transaction: TransactionAccess): TransactionDocuments<C>
   /**
-   * The same ones in one state, which cannot be changed.
+   * The collections in one read-only snapshot.
    * @param noConsistency The error message for the option `consistency`.
    */
   reading(state: ReadSource, noConsistency: string): CollectionReaders<C>
@@ -196,7 +196,7 @@ export interface TransactionAccess {
   /** Reads for the application, as its isolation level and locking say. */
   readonly source: ReadSource
   readonly readsOneState: boolean
-  /** It has no commit, and so no limit of reads. */
+  /** True for a snapshot, which has no commit, and so no limit on reads. */
   readonly isSnapshot?: boolean
   /** Undefined where nothing can be written. `space` is the `SpaceRef.name` of this part. */
   readonly defaults?: { readonly defaults: TransactionDefaults; readonly space: string }

@@ -176,7 +176,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   }
 
   takeDrafts(drafts: DatabaseDrafts): void {
-    // It was closed while its outbox was opening.
+    // The database was closed while its outbox was opening.
     if (this.closing !== undefined) return void drafts.close().catch(() => {})
     this.ownDrafts = drafts
     this.layers = drafts.below(this.layers)

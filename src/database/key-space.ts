@@ -138,7 +138,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     })
     return this.inSpace
   }
-  /** The database, if this is it and not one of its spaces. */
+  /** The core of the database. Undefined for a named space. */
   protected abstract get whole(): Backend | undefined
 
   override get<V = unknown>(key: Key, options?: ReadOptions): Promise<V | undefined> {
@@ -148,7 +148,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       const row = this.core.find(encodeKeyBriefly(key), readDefaults)
       if (row === null) return Promise.resolve(undefined)
       const found = row && decodeValue(row.value, row.valueFrom + headBytes, row.valueTo)
-      // What has to wait or is damaged takes the longer way, which also names the key in errors.
+      // A pending or damaged value takes the slow path, which also names the key in errors.
       return found?.ok ? Promise.resolve(found.value as V) : this.reader.get(key)
     } catch (error) {
       return Promise.reject(error)
@@ -441,7 +441,7 @@ function ifVersion(key: Uint8Array, options: WriteOptions): CoreWrite['checks'] 
   return [checkOf(key, options.ifVersion, 'ifVersion')]
 }
 
-/** Its value is in memory that is used again once the write has an answer. */
+/** Whether the op's value is in a borrowed buffer, which is reused once the write has an answer. */
 const isLent = (op: CoreOp): op is Extract<CoreOp, { type: 'put' }> =>
   op.type === 'put' && op.value.length > lentBytesMin
 
@@ -459,5 +459,5 @@ function encodeOp(op: Op | AddOp, i: number, lends: boolean): CoreOp | Addition 
 }
 
 const opTypes: readonly (Op | AddOp)['type'][] = ['put', 'delete', 'add']
-/** A misspelt bound would not hold. */
+/** Unknown names are refused, because a misspelt bound would be ignored. */
 const addOpNames = { type: 1, key: 1, delta: 1, min: 1, max: 1 }

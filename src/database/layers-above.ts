@@ -16,9 +16,9 @@ export interface LayersAbove<C = unknown> {
   readonly declared?: readonly DeclaredCollection[]
   /** Keeps live results up to date. Without it, there are none. */
   readonly live?: StartLive
-  /** Whether live results show more than there is. */
+  /** Whether live results include drafts that are not committed. */
   readonly hasDrafts?: () => boolean
-  /** For a write by query. */
+  /** Orders a write by query among the drafts that may touch its collection. */
   readonly amongDrafts?: (space: string, collection: string) => AmongDrafts
   /** If the database was opened with `offline`. */
   readonly fallback?: ReadFallback | undefined
@@ -30,7 +30,7 @@ export interface LayersAbove<C = unknown> {
   readonly warn?: (message: string) => void
   /** For the keys of timers. */
   readonly random?: Random
-  /** Its transactions only show what drafts would write, so they schedule nothing. */
+  /** True if transactions only preview what drafts would write, and so schedule nothing. */
   readonly isPreview?: boolean
   /** Where an import keeps its file. Default: in memory. */
   readonly spool?: OpenSpool

@@ -48,7 +48,7 @@ export interface FramedPage {
 /** The screen of drafts (`drafts/screen/`). Its feed never waits for a peer or a host. */
 export interface Frames {
   readonly runs: AwaitedRuns
-  /** The page sets it. */
+  /** Set by the live page. */
   page: FramedPage | undefined
   /** Takes the place of `LiveQuery.read`. */
   read(query: LiveQuery, snapshot: CoreSnapshot): Promise<boolean>
@@ -63,12 +63,12 @@ export interface Frames {
   /** Only for a guest, whose results may lack rows. */
   readonly results:
     | {
-        /** Those to read again after each answer of the feed. */
+        /** The queries to read again after each answer of the feed. */
         readonly due: readonly LiveQuery[]
         /** A result that has a value is loading. */
         readonly isAnyShownLoading: boolean
         isLoading(query: LiveQuery): boolean
-        /** False: its ranges may be incomplete, or forbidden. */
+        /** False if the query's ranges may be incomplete, or forbidden. */
         isWhole(query: LiveQuery): boolean
         forget(query: LiveQuery): void
       }
@@ -119,13 +119,13 @@ export class LiveQueryRegistry {
   private readonly inUse: Set<LiveQueryRegistry>
   readonly byId = new Map<string, LiveResult>()
   private page: LivePage | undefined
-  /** Used while the page is being loaded. */
+  /** The results that were used while the page was being loaded. */
   private readonly early = new Set<LiveResult>()
   private isLoading = false
   /** As `untilCurrent`, while the page is being loaded. */
   private untilLoaded: Promise<unknown> | undefined
 
-  /** @param inUse Shared by all spaces of a database. It contains this while there are results. */
+  /** @param inUse Shared by all spaces of a database. Has this registry while it has results. */
   constructor(host: Omit<LiveHost, 'drop'>, start: StartLive, inUse: Set<LiveQueryRegistry>) {
     this.inUse = inUse
     this.start = start
@@ -145,7 +145,7 @@ export class LiveQueryRegistry {
   live(key: readonly unknown[], read: LiveRead): LiveResult {
     if (!isArray(key)) throw invalid(`the key of a live query must be an array, not ${shown(key)}`)
     if (typeof read !== 'function') throw invalid(`live takes a function that reads, not ${shown(read)}`)
-    // With its text, because a hot update of a module brings another function under the same key.
+    // The id includes the function's text: a hot update brings another one under the same key.
     const id = `${keyText(encodeValue(key, 'key'))} ${read}`
     return this.get(id, { read: bindContext(read), about: { call: 'db.live', args: [key] } })
   }

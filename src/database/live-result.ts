@@ -61,7 +61,7 @@ export type LiveSource = ({ readonly read: LiveRead } | { readonly open: OpenLiv
   readonly about?: LiveCall | undefined
 }
 
-/** Is told why and how long results are read. */
+/** Receives why results are read, and for how long. */
 export interface LiveTracer {
   reading(result: LiveResult, read: Promise<unknown>): void
   woken(result: LiveResult, op: CoreOp, effect: LiveEffect): void
@@ -94,7 +94,7 @@ export class LiveResult implements Live<unknown> {
   private latest: Promise<unknown> | undefined
   /** The promise of the outcome after the own writes that wait to be shown. */
   private next: { readonly after: Promise<unknown>; readonly promise: Promise<unknown> } | undefined
-  /** The same, for callers that the screen may be waiting for. */
+  /** Like `next`, for callers that the screen may be waiting for. */
   private early: { readonly of: readonly unknown[]; readonly promise: Promise<unknown> } | undefined
 
   constructor(id: string, source: LiveSource, keeper: ResultKeeper) {
@@ -203,7 +203,7 @@ export class LiveResult implements Live<unknown> {
     this.first.resolve(value)
   }
 
-  /** Returns false if it has failed in this way already. The first error then stays. */
+  /** Sets the error. Returns false, and keeps the first error, if this one only repeats it. */
   fail(error: unknown): boolean {
     // After a cache miss, the result waits for the platform.
     if (isCacheMiss(error) || isRepeated(this.error, error)) return false
@@ -214,7 +214,7 @@ export class LiveResult implements Live<unknown> {
     return true
   }
 
-  /** As if it was new. */
+  /** Returns the result to its initial state. */
   reset(): void {
     this.value = undefined
     this.error = undefined
@@ -257,7 +257,7 @@ class First {
     this.promise = new Promise((...settle) => {
       this.settle = settle
     })
-    // Many callers never ask for it.
+    // Avoids an unhandled rejection: many callers never ask for the promise.
     this.promise.catch(() => {})
   }
 

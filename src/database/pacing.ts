@@ -12,7 +12,7 @@ import { unlessAborted } from './abort.ts'
 
 export interface Patience {
   readonly core: Data
-  /** For each step. */
+  /** The read options of each step. */
   readonly options: CoreReadOptions
   readonly signal: AbortSignalLike | undefined
 }

@@ -47,7 +47,7 @@ export interface HostCoreOptions {
   readonly limits?: Partial<HostLimits>
   readonly roomLimits?: Partial<RoomLimits>
   readonly sleepAfterMs?: number | undefined
-  /** Gets what no caller is told. It must not throw. */
+  /** Receives background errors. Must not throw. */
   readonly report: (error: unknown, room: string | undefined) => void
   /** Default: this host is alone. The registry is not open yet. */
   readonly cell?: ((host: HostCore) => Cell) | undefined
@@ -61,7 +61,7 @@ type Named = Pick<RoomPlace, 'id' | 'name'>
 /** How long `close` waits for the calls that are under way. */
 const graceMs = 5_000
 const startMsMax = 30_000
-/** Wakes, and creations, for users at a time. A room cannot be preempted while it opens. */
+/** Maximum concurrent room wake-ups and creations for users. An opening cannot be preempted. */
 const openingMax = { wakes: 64, creations: 16 } as const
 const failingMax = 1_000
 
@@ -164,7 +164,7 @@ export class HostCore implements RoomsHost {
     this.cell = options.cell?.(this) ?? loneCell(platform, options.rules.access !== undefined)
     this.backups = options.backup && new Backups(this, options.backup)
     this.started = this.begin()
-    // Calls report it, if the caller of `open` does not.
+    // Later calls report a failed start, if the caller of `open` does not.
     this.started.catch(() => {})
   }
 
@@ -238,7 +238,7 @@ export class HostCore implements RoomsHost {
     }
   }
 
-  /** Their names would seem free, and the backup would leave them out. */
+  /** Reports rooms that the registry lacks: their names would seem free, and backups omit them. */
   private async reportUnregistered(): Promise<void> {
     const { disk } = this.platform
     const ids = new Set(disk.roomIds())
@@ -248,7 +248,7 @@ export class HostCore implements RoomsHost {
     this.report(new HarmonyError('CORRUPT', message))
   }
 
-  /** All rooms need these two stores, and nothing opens them again. */
+  /** Reports errors of the registry or the local list. All rooms need both; neither is reopened. */
   private reportTrouble(store: string, core: HostedRoom['local']): void {
     this.space.stores.push(core)
     core.events(event => {
@@ -281,7 +281,7 @@ export class HostCore implements RoomsHost {
     return this.readiness === 'ready'
   }
 
-  /** `outdated`: only its rules keep it from serving. It votes, so a rolling upgrade can go on. */
+  /** `outdated`: only old rules keep the host from serving. It votes, so an upgrade can go on. */
   get readiness(): 'ready' | 'outdated' | 'not ready' {
     if (!this.isReady || !this.hasDirectory) return 'not ready'
     return this.usedVersions.isOutdated ? 'outdated' : 'ready'
@@ -296,7 +296,7 @@ export class HostCore implements RoomsHost {
     }
   }
 
-  /** It has the registry and disk space, and has caught up with the other hosts (CELL3). */
+  /** The host has the registry and disk space, and has caught up with the other hosts (CELL3). */
   get isReady(): boolean {
     return this.hasStarted && !this.needsRestart && this.isOpen && !this.space.isFull && this.cell.isReady
   }
@@ -305,7 +305,7 @@ export class HostCore implements RoomsHost {
     return this.closing === undefined
   }
 
-  /** Since the start. `refusals` is by the name of the limit. */
+  /** The counts since the start. `refusals` is keyed by the name of the limit. */
   get counters() {
     return {
       ...this.hibernation.counts,
@@ -467,7 +467,7 @@ export class HostCore implements RoomsHost {
     try {
       await (this.registry as Registry | undefined)?.close()
     } finally {
-      // Last, because its lock is that of the host.
+      // The list closes last, because its lock is the lock of the whole host.
       await this.cell.end().finally(() => this.list.close())
     }
   }

@@ -31,7 +31,7 @@ export interface TimersHost {
 
 /** Names of timers may be computed, and so have no bound. */
 const reportedMax = 100
-/** A room whose action is not admitted sleeps as long as that is late, within these bounds. */
+/** A room whose action is not admitted sleeps for as long as it is overdue, within these bounds. */
 const deferralMs = { min: 1000, max: 30_000 } as const
 
 const creatorShareOf = ({ row: { creator } }: AwakeRoom): number | undefined =>

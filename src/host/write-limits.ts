@@ -60,7 +60,7 @@ export class WriteLimits {
   private underWay = 0
   /** Settles when the last of the writes that had to wait has passed, or was refused. */
   private queue: Promise<unknown> | undefined
-  /** Present once no more writes pass. */
+  /** Set by `shut`. From then on, no more writes pass. */
   private onDrained: (() => void) | undefined
 
   constructor(host: WriteLimitsHost) {
@@ -138,7 +138,7 @@ export class WriteLimits {
     return bytes <= 0 || this.host.local.dataBytes + this.comingBytes + bytes <= this.host.limits.bytes
   }
 
-  /** Near the limit, what a write replaces and deletes counts for it. @throws QUOTA */
+  /** Near the limit, the bytes that a write replaces or deletes are subtracted. @throws QUOTA */
   private async growthBy(data: readonly CoreOp[]): Promise<number> {
     const last = [...new Map(data.map(op => [keyText(op.key), op])).values()]
     const keys = last.map(({ key }) => key)

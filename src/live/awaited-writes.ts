@@ -9,7 +9,7 @@ import type { Data } from '../core-ports/ports.ts'
 interface AwaitedWrite {
   readonly serial: number
   readonly at: number
-  /** The feed will report it. For others, the page has to ask whether the feed has passed them. */
+  /** True if the feed will report the write. Otherwise the page must ask for its progress. */
   readonly isReported: boolean
   readonly untilMs: number
   readonly shown: Promise<void>
@@ -27,7 +27,7 @@ export class AwaitedWrites {
     this.clock = clock
   }
 
-  /** The serial number of the newest one. */
+  /** The serial number of the newest write. */
   get newest(): number {
     return this.serial
   }
@@ -40,7 +40,7 @@ export class AwaitedWrites {
     return this.writes.every(({ isReported }) => isReported)
   }
 
-  /** Whether one up to this serial number waits. */
+  /** Whether any write up to this serial number is waiting. */
   hasUpTo(last: number): boolean {
     return this.writes.some(({ serial }) => serial <= last)
   }
@@ -56,7 +56,7 @@ export class AwaitedWrites {
     return shown
   }
 
-  /** The feed watches something else now, perhaps without their ranges. */
+  /** Call it when the feed's ranges change: it may no longer report the waiting writes. */
   doubt(): void {
     this.writes = this.writes.map(write => ({ ...write, isReported: false }))
   }
@@ -66,7 +66,7 @@ export class AwaitedWrites {
     if (this.writes.length > 0) this.release(({ at }) => at <= version)
   }
 
-  /** The feed has passed those up to this one, and they have changed nothing on the page. */
+  /** The feed has passed the writes up to `newest`, and they have changed nothing on the page. */
   passed(newest: number): void {
     if (this.writes.length > 0) this.release(({ serial }) => serial <= newest)
   }

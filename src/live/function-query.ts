@@ -68,7 +68,7 @@ export class FunctionQuery implements LiveQuery {
     this.group.all.delete(this)
   }
 
-  /** The whole page waits for it, so a function that does not return is given up. */
+  /** Times out a function that does not return, because the whole page waits for it. */
   private outcomeOf(state: RecordedState, run: () => unknown): Promise<Outcome> {
     return new Promise(resolve => {
       const clock = timeoutClock(this.host.core.clock)
@@ -79,7 +79,7 @@ export class FunctionQuery implements LiveQuery {
           return
         }
         const message = `a live function has not returned after ${timeoutMsDefault / 1000} s; read less, or await nothing else in it`
-        // If it waits for something else, another run would only hold up the page again.
+        // If the function waits for anything but reads, another run would hold up the page again.
         resolve({ error: new HarmonyError('TIMEOUT', message, { retryable: state.unanswered > 0 }) })
       }
       let cancel = clock.after(timeoutMsDefault, expire)

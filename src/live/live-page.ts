@@ -49,9 +49,9 @@ class Page implements LivePage, FramedPage {
   private readonly queries = new Map<LiveResult, LiveQuery>()
   private readonly functions = new RangesGroup()
   private readonly groups = new Set<LiveGroup>()
-  /** Have to be read. */
+  /** The queries that have to be read. */
   private readonly due = new Set<LiveQuery>()
-  /** Have been read, or have taken in commits, since results were shown. */
+  /** The queries that were read, or have applied commits, since results were last shown. */
   private readonly changed = new Set<LiveQuery>()
   /** Commits that no result has taken in. */
   private queue: readonly CoreBatch[] = []
@@ -66,7 +66,7 @@ class Page implements LivePage, FramedPage {
   private readonly unshown: Unshown
   private readonly runs: AwaitedRuns
   private readonly retries: Retries
-  /** As in the snapshot that was read last. */
+  /** `isDetached` of the snapshot that was read last. */
   private isDetached = false
   private isWorking = false
   private isReading = false
@@ -217,7 +217,7 @@ class Page implements LivePage, FramedPage {
     return this.timeline !== this.host.core.timeline?.()
   }
 
-  /** Results keep their values. Without a quorum no whole state comes, so the others say why. */
+  /** Without a quorum no data arrives, so pending results get the error. Others keep values. */
   private explain(error: unknown): void {
     if (detailsOf(error).awaitsData && this.host.core.statusSnapshot().cluster.health === 'no-quorum')
       this.tell([...this.queries.keys()].filter(result => result.isPending && result.fail(error)))
@@ -357,7 +357,7 @@ class Page implements LivePage, FramedPage {
       this.isWide = true
       this.shown = -1
     }
-    // They wait for these reads. In another history, their versions may never come.
+    // The awaited writes wait for these reads. In another history, their versions may never come.
     this.writes.doubt()
     for (const query of this.queries.values()) this.due.add(query)
   }

@@ -7,7 +7,7 @@ export class Unshown {
   private readonly changes: Frames['draftChanges']
   /** The results show the changes of drafts up to this one. */
   private shown = 0
-  /** Each with the change that it waits for. */
+  /** The waiting callers, each with the draft change that it waits for. */
   private readonly waiters = new Map<() => void, number>()
   private last: { readonly count: number; readonly promise: Promise<unknown> } | undefined
 

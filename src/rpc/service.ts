@@ -61,7 +61,7 @@ export interface OpenedCore extends ServeOptions {
 
 /** What the clients of one core share. */
 interface Served {
-  /** Without the owner. */
+  /** The services of all clients except the owner. */
   readonly services: Set<Service>
   lastTransaction: number
 }
@@ -140,7 +140,7 @@ class Service {
     port.addEventListener('messageerror', () => {
       if (this.state.type !== 'new') return
       const message = 'the worker could not read the options of open: this host cannot pass one of them between threads'
-      // That was the first call.
+      // The unreadable message was the first call, which has the id 1.
       port.postMessage(openingAnswer({ id: 1 }, failure(new HarmonyError('VALIDATION', message))), [])
     })
     port.addEventListener('close', () => void this.close().catch(() => {}))

@@ -13,7 +13,7 @@ import type { Core, CoreJoin } from '../core-ports/ports.ts'
 import type { KnownRoom } from './protocol.ts'
 
 export interface LeaveCount {
-  /** As the holders before this one have saved it; 0 at first. */
+  /** The count of leaves that earlier holders have saved; 0 at first. */
   readonly leaves: number
   saveLeaves(leaves: number): Promise<void>
 }
@@ -61,7 +61,7 @@ export class SharedRoom {
       throw refusal(`is in the room ${JSON.stringify(desired.join.room)} already`)
     if (!isSame(desired.join.secret, join.secret)) throw refusal('is in this room with another secret')
     await desired.joined
-    // It may end a conflict in the room. Without one, the core refuses a second join.
+    // This join may end a conflict in the room. Without a conflict, the core refuses a second join.
     if (desired.join !== join && join.onConflict !== 'fail') {
       await this.core.join(join).catch(error => {
         // A tab has to open on a full disk, and `open` does not promise that a conflict has ended.
@@ -129,7 +129,7 @@ export class SharedRoom {
   }
 }
 
-/** Without what must happen only once: to discard data, to found the room, or to set its voters. */
+/** A join without its one-time effects: discarding data, founding the room, setting its voters. */
 const repeated = (join: CoreJoin): CoreJoin => ({
   ...join,
   voters: undefined,

@@ -20,7 +20,7 @@ export interface BlobLike {
   readonly type: string
   readonly name?: string
   readonly lastModified?: number
-  /** Older versions of jsdom lack it. */
+  /** Missing in older versions of jsdom. */
   arrayBuffer?(): Promise<ArrayBuffer>
 }
 
@@ -44,7 +44,7 @@ const classes = globalThis as unknown as {
   readonly FileReader?: new () => BlobReader
 }
 
-/** Also one of another realm, of a derived class, or of a simulated DOM. */
+/** Also true for a Blob of another realm, of a derived class, or of a simulated DOM. */
 export function isBlob(value: object): value is BlobLike {
   const tag = Object.prototype.toString.call(value)
   const blob = value as BlobLike & { readonly slice?: unknown }

@@ -35,7 +35,7 @@ export const deletionOf = ({ key }: { readonly key: Uint8Array }): CoreOp => ({ 
 export const closingOps: readonly CoreOp[] = [replacingMark, deletionOf({ key: catalogRow })]
 
 export class Replacement {
-  /** As it was last read or written here. */
+  /** The head as this peer last read or wrote it. */
   head: Head | undefined
   at: Timestamp = timestamp(0)
   private readonly core: Data & Spaces & CrossSpace
@@ -163,7 +163,7 @@ export class Replacement {
   }
 }
 
-/** The first rows of the newest state. Fewer than `limit` are all. */
+/** The first rows of the newest state. Fewer than `limit` rows means that there are no more. */
 export async function rowsIn(core: Data, ranges: readonly ByteRange[], limit: number, keysOnly = true) {
   const rows: { readonly key: Uint8Array; readonly value: Uint8Array }[] = []
   const { name: snapshot } = await core.snapshot({ ...storeReads, isWhole: true })

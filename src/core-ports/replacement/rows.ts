@@ -25,7 +25,7 @@ const phases = ['staging', 'discarding', 'dropping', 'clearing', 'writing'] as c
 
 export interface Head {
   readonly phase: (typeof phases)[number]
-  /** The version of the first head of this import. 0 in that one. */
+  /** The version of the first head of this import, or 0 in the first head itself. */
   readonly id: number
   /** The position of the space to clear, or of the part to write. */
   readonly next: number

@@ -158,7 +158,7 @@ function checkedName(name: string): string {
 
 function encoded(value: unknown, name: string): Uint8Array {
   const bytes = value === undefined ? new Uint8Array(0) : encodeValue(value, name)
-  // The encoder refuses only those that it has not read before.
+  // The encoder refuses only the Blobs that it has not read before.
   if (hasBlob(bytes))
     throw new HarmonyError('INVALID_VALUE', `the ${name} of presence cannot have a Blob; store it under a key`)
   if (bytes.length <= presenceBytesMax) return bytes

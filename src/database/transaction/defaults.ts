@@ -8,7 +8,7 @@ export type Path = readonly (string | number)[]
 export interface Digests {
   /** The checksum of the input. 0: it cannot be encoded. */
   readonly input: number
-  /** Checksums of its fields, each with its name. That of a text stands twice. */
+  /** Checksums of the input's fields, each with its name. A text field's checksum appears twice. */
   readonly parts: readonly number[]
 }
 
@@ -20,11 +20,11 @@ export interface Write extends Digests {
   readonly id: number
 }
 
-/** From this, a page and its host derive the same id. */
+/** The value from which a page and its host derive the same id. */
 export type Seed = number | string
 
 export interface DrawnId {
-  /** Empty if only an earlier run had it. */
+  /** Empty if only an earlier run had this id. */
   readonly path: Path
   /** A host is told only the seed. */
   readonly value?: unknown
@@ -78,7 +78,7 @@ export interface AuthorCheck {
   isOlder(collection: string): boolean
   /** @throws VERSION_MISMATCH for a lost value of a schema that is not older. */
   assertKnown(): void
-  /** @throws VALIDATION for one of an older schema, if `migrate` would have kept it. */
+  /** @throws VALIDATION for a lost value of an older schema, if `migrate` would have kept it. */
   assertMigrated(): Promise<void>
 }
 
@@ -88,9 +88,9 @@ export type Lookup = { readonly query: unknown } | { readonly total: unknown; re
 export class TransactionDefaults {
   /** The defaults of an earlier run. Set them before the first write. */
   earlier: readonly FilledDefaults[] = []
-  /** Set for the run of a draft. It takes the place of `claim`. */
+  /** Set for the run of a draft, where it replaces `claim`. */
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
-  /** Hears of the document of each insert and put. */
+  /** Called for the document of each insert and put. */
   onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
   /** Sees each query and total of a server function, and may throw (U17). */
   declare onLookup: ((collection: string, lookup: Lookup) => void) | undefined
@@ -156,7 +156,7 @@ export const textsOf = ({ parts }: Digests): string => `${parts.filter((part, i)
 const byTexts = (write: Write): string => `${groupOf(write)} ${textsOf(write)}`
 const names = { input: (write: Write) => `${byTexts(write)} ${write.input}`, texts: byTexts, id: groupOf }
 
-/** Each group has its first member last. */
+/** Groups the items by their text, each group in reverse order. */
 export function grouped<T>(all: readonly T[], textOf: (one: T) => string): Map<string, T[]> {
   const groups = new Map<string, T[]>()
   for (const one of [...all].reverse()) {

@@ -74,7 +74,7 @@ export class TransactionReads {
   private readonly older: CoreSnapshot[] = []
   /** The state is being replaced. */
   private renewing: Promise<void> | undefined
-  /** How often it was replaced. */
+  /** How often the state was replaced. */
   private renewals = 0
   private lostStates = 0
   /** Some reads may have seen an earlier state than others. */
@@ -85,7 +85,7 @@ export class TransactionReads {
   hasOuterFailed = false
   /** Reads in flight, which still need the state. The application may not have awaited them. */
   private underWayCount = 0
-  /** A read that has waited also waits for this. Hosts of guests measure what follows it. */
+  /** Awaited after each read that had to wait. Hosts use it to measure the work that follows. */
   afterWait: (() => Promise<void> | undefined) | undefined
 
   constructor(core: Data, options: AttemptOptions, writes: OwnWrites, transaction: ReadingTransaction) {
@@ -145,7 +145,7 @@ export class TransactionReads {
 
   /**
    * @param locked Whether the transaction has locked the keys before this read.
-   * @param ahead It may have the keys already.
+   * @param ahead An earlier read-ahead, which may have the keys already.
    */
   entriesOf(
     keys: readonly Uint8Array[],

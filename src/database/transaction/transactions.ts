@@ -30,9 +30,9 @@ const ownConflictsMax = 3
 /** From this retry on, each run is watched for inner writes. */
 const suspectAfter = 3
 const pauseMsMax = 100
-/** After it has failed to read several spaces that often in a row, a transaction reads a moment. */
+/** After this many failed reads across spaces in a row, a transaction reads a shared moment. */
 const momentAfter = 3
-/** A transaction whose function was too slow for its turn waits for another one this seldom. */
+/** A transaction that was too slow for its turn waits for a new one once in this many retries. */
 const slowTurnEvery = 4
 /** Weight of the newest attempt in the moving average. */
 const conflictsWeight = 1 / 64
@@ -53,19 +53,19 @@ interface Call<T> {
   retries: number
   /** How many attempts in a row have failed to read several spaces. */
   misread: number
-  /** If it is across spaces: all that any attempt has touched. */
+  /** For a transaction across spaces: every space that any attempt has touched. */
   refs: Map<string, SpaceRef> | undefined
   /** See `contended-keys.ts`. */
   turn: Turn | undefined
   /** The latest attempt had its turn. */
   hadTurn: boolean
-  /** It has waited for a turn in vain, and commits without one. */
+  /** The call has waited for a turn without getting it, and commits without one. */
   hasWaited: boolean
-  /** Its function took longer than its last turn. Another one may delay the others again. */
+  /** The function outlasted its last turn, so a new turn may delay other transactions again. */
   isSlow: boolean
   /** An attempt has ended with an unknown outcome. */
   mayBeCommitted: boolean
-  /** If the function of another transaction has made this call. */
+  /** Set if the function of another transaction has made this call. */
   readonly inner: InnerCall | undefined
   /** For each read: in how many attempts the function's own inner write has outdated it. */
   ownConflicts: Map<string, number> | undefined
@@ -185,7 +185,7 @@ export class Transactions {
     try {
       const why = tx.isAcross ? await meant(call, tx, error) : error
       await tx.rollback()
-      // Otherwise it failed to commit what it has written, for which it needs the newest state.
+      // Otherwise the attempt failed to commit its writes, for which it needs the newest state.
       const wasReading = !tx.hasWritten || why !== error || isHarmonyError(error, 'SNAPSHOT_TOO_OLD')
       call.misread = wasReading ? call.misread + 1 : 0
       const moment = await this.beforeRetry(call, tx, why)
@@ -238,7 +238,7 @@ export class Transactions {
     if (isHarmonyError(error, 'CONFLICT') && countOwnConflicts(call, tx) >= ownConflictsMax) throw ownConflict(error)
     const waits = !call.isSlow || call.retries % slowTurnEvery === 0
     if (hadConflict && this.conflicts > rareConflicts && !tx.isAcross && waits) {
-      // One that lost during its turn lost against another peer, or one that had waited in vain.
+      // An attempt that lost during its turn lost to another peer, or to a call without a turn.
       if (call.hadTurn) await this.pause(call.retries, leftMs)
       assert(call.turn === undefined, 'a transaction waits for a turn only without one')
       // If the call is aborted, its turn ends by itself.
@@ -324,8 +324,8 @@ const runOptions = (options: TransactionOptions | undefined): RunOptions =>
   options === undefined ? usualOptions : checkedOptions(options)
 
 /**
- * What a function throws after it has read several spaces may come from what was never there at one
- * moment. Then this returns the conflict, so that the function runs again, and otherwise `error`.
+ * An error thrown after reads in several spaces may stem from an inconsistent view. If so, this
+ * returns the conflict, so that the function runs again. Otherwise it returns `error`.
  */
 async function meant<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
   // Otherwise the commit, the time limit or the caller has ended it.
@@ -357,7 +357,7 @@ function mayRetry(error: unknown, { idempotencyKey }: RunOptions): boolean {
 function afterUnknown(error: unknown): unknown {
   if (isHarmonyError(error) && error.maybeCommitted) return error
   const known = isHarmonyError(error) ? error : undefined
-  // Where the function finds its own write, it would do so again, and nothing would say so then.
+  // If the function failed on its own earlier write, a retry would too, without this warning.
   const advice =
     known?.retryable === true
       ? 'call it again with the same idempotencyKey'

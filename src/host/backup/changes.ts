@@ -17,7 +17,7 @@ export const isSavedOp = ({ key }: CoreOp): boolean => isInRanges(key, roomRange
 
 export interface SavedCommit {
   readonly at: Timestamp
-  /** By the clock of the leader that appended it. */
+  /** The commit's time, by the clock of the leader that appended it. */
   readonly wallMs: number
   readonly ops: readonly CoreOp[]
 }
@@ -36,7 +36,7 @@ export function encodeCommits(commits: readonly SavedCommit[]): Uint8Array {
   return writer.finish()
 }
 
-/** Total. Returns views into `bytes`. */
+/** Returns views into `bytes`, or undefined if they are malformed. Never throws. */
 export function decodeCommits(bytes: Uint8Array): readonly SavedCommit[] | undefined {
   const reader = new ByteReader(bytes)
   const commits: SavedCommit[] = []

@@ -61,7 +61,7 @@ export interface UploaderHost {
   readonly wasSaved: boolean
   /** No other host can be relied on to save the room (SAVE16). */
   isAlone(): boolean
-  /** Keeps the room awake until the result is called. */
+  /** Keeps the room awake until the returned function is called. */
   hold(): (() => void) | undefined
   /** SAVE11 */
   damage?(): Damage | undefined
@@ -69,7 +69,7 @@ export interface UploaderHost {
   onStored?(end: HighWaterMark): void
   /** A base is complete. @param formerMs The time of the one before, if that is known. */
   onBase(formerMs: number | undefined, repaired: Damage | undefined): void
-  /** The bucket lacks what it had. The uploader goes on when this resolves. */
+  /** Called when the bucket has lost objects. The uploader continues when this resolves. */
   onLost(): Promise<void>
   onError(error: unknown): void
 }
@@ -91,7 +91,7 @@ interface Chain extends Weight {
  */
 type Knowledge = 'trusted' | 'unknown' | 'begun' | Chain
 
-/** The bucket has had objects that lead to its end. */
+/** Whether the bucket has held a complete chain, from its base to its end. */
 const isStored = ({ base, last }: Chain): boolean => base !== undefined && last > 0
 
 export class Uploader {
@@ -105,7 +105,7 @@ export class Uploader {
   /** The entries up to this one need no upload. */
   private place: Index
   private base: Promise<void> | undefined
-  /** Present from when the leader plans a step until that has ended. */
+  /** Set from when the leader schedules a step until that step has ended. */
   private planned: Cancel | undefined
   private notBeforeMs = Number.NEGATIVE_INFINITY
   private askedMs = Number.NEGATIVE_INFINITY
@@ -120,12 +120,12 @@ export class Uploader {
     this.unsubscribe = host.core.subscribe(() => this.look(), true)
   }
 
-  /** Nothing that is applied here can be missing in the bucket. */
+  /** True if the bucket has every entry that is applied here. */
   get isSaved(): boolean {
     return this.hasSaved(this.log.applied)
   }
 
-  /** Nor can anything that is committed, and not applied yet. The next wake would pass over it. */
+  /** True if the bucket also has unapplied committed entries, which the next wake would skip. */
   get isSavedWhole(): boolean {
     return this.hasSaved(this.log.committed)
   }
@@ -143,7 +143,7 @@ export class Uploader {
     return typeof this.known === 'object' && this.known.phase === 'claimed' ? this.known.last : undefined
   }
 
-  /** The uploads are this host's work. After `stop`: whether they were then. */
+  /** Whether this host does the uploads. After `stop`: whether it did then. */
   get leads(): boolean {
     return this.stopped?.led ?? (this.host.isAlone() || this.log.leads)
   }
@@ -177,7 +177,7 @@ export class Uploader {
     if (sent !== undefined && this.known === 'trusted' && this.log.version < sent) this.doubt()
   }
 
-  /** Asks the bucket anew. A follower does it itself, because its leader has no such doubt. */
+  /** Queries the bucket again. A follower does so itself, because its leader suspects no loss. */
   doubt(): void {
     this.known = 'unknown'
     // After a failure, the room tries again when it sleeps.
@@ -198,7 +198,7 @@ export class Uploader {
     return this.place >= through && (known === 'trusted' || (typeof known === 'object' && this.isRestorable(known)))
   }
 
-  /** The present key alone restores the end of the chain. */
+  /** Whether the current key alone can restore the end of the chain. */
   private isRestorable({ base }: Chain): boolean {
     return base?.key === this.host.objectStore.key
   }
@@ -264,7 +264,7 @@ export class Uploader {
     return true
   }
 
-  /** Now and then, and before a base would hide that the bucket has lost the chain. */
+  /** Checks that the chain exists: periodically, and before a new base would hide its loss. */
   private async check(): Promise<void> {
     const { known } = this
     if (typeof known !== 'object' || !isStored(known)) return
@@ -286,7 +286,7 @@ export class Uploader {
       generation !== undefined &&
       (generation.cluster !== this.log.cluster ||
         (typeof known === 'object' && generation.number > known.generation.number))
-    // The claims may explain it.
+    // Another host's claim of ownership may explain the loss.
     if (isLost) await host.ownership.check()
     // After a `doubt` meanwhile, the loss is known.
     if (isLost && !isReplaced && this.known !== 'unknown') {
@@ -454,7 +454,7 @@ export class Uploader {
     let release: (() => void) | undefined
     const onPart = (part: number): void => {
       this.assertRuns()
-      // Not for the first part, or a bucket that fails would keep the room awake.
+      // The first part does not keep the room awake, or a failing bucket would prevent its sleep.
       if (part === 1) release = host.hold()
     }
     this.pace('base')

@@ -32,7 +32,7 @@ export type { Device } from './replica-driver.ts'
 
 export interface GuestCoreOptions extends HostLinkOptions {
   readonly clock: Backend['clock']
-  /** Without one, a member reads from the host, as a guest does. */
+  /** Without a device, a member reads from the host, as a guest does. */
   readonly device?: Device | undefined
   /** Registers what to call when the device gets a network. Attempts may be many seconds apart. */
   readonly onNetwork?: (connectNow: () => void) => void
@@ -124,7 +124,7 @@ export class GuestCore implements Backend {
     return this.link.ready(callMs)
   }
 
-  /** A room that had this address before, if a replica tells of one. */
+  /** The room that had this address before, if the replica names one. */
   get formerRoom(): string | undefined {
     return this.replicaDriver.replica?.stored.state.head?.formerRoom
   }
@@ -143,12 +143,12 @@ export class GuestCore implements Backend {
     return historyIn(this.link.last?.rights ?? 0)
   }
 
-  /** Another text for each room, also for two that had the same name. */
+  /** A unique id of the room. Two rooms that had the same name get different ids. */
   get room(): string {
     return this.link.roomOf(this.link.roomId)
   }
 
-  /** Why no draft of this user can be committed. Undefined: it may be. */
+  /** Why no draft of this user can be committed. Undefined if drafts can be. */
   get exclusion(): HarmonyError | undefined {
     return exclusionOf(this.link.state)
   }
@@ -169,12 +169,12 @@ export class GuestCore implements Backend {
     return { id, user: this.who().id, refusal, messageBytes: this.link.last?.messageBytes }
   }
 
-  /** Its only tab is that of `asGuest`. */
+  /** The only tab of a guest core is the one of `asGuest`. */
   presence(_tab: string, request: Uint8Array): Promise<Uint8Array> {
     return this.presenceSession!.ask(request)
   }
 
-  /** Another number for each connection. Undefined while there is none. */
+  /** The id of the current connection. Undefined while offline. */
   get connection(): number | undefined {
     return this.link.host === undefined ? undefined : this.link.connectionId
   }
@@ -193,13 +193,13 @@ export class GuestCore implements Backend {
   readonly watch: RoutedSource['watch'] = (...given) => this.source.watch(...given)
   readonly done: HostSource['done'] = (...given) => this.host.done(...given)
 
-  /** Its conditions are versions of the replica, which may be of another history than the host. */
+  /** A write's conditions are versions of the replica, whose history may not be the host's. */
   write(request: CoreWrite): Promise<CoreWritten> {
     const isBound = request.state !== undefined || this.replicaDriver.view === undefined
     return this.writes.write(isBound ? request : { ...request, state: `${request.lineage ?? this.timeline()}.` })
   }
 
-  /** Resolves when all reads see this write of its own. @throws TIMEOUT, CLOSED */
+  /** Resolves when all reads see this client's write at `version`. @throws TIMEOUT, CLOSED */
   async untilReadable(version: number, timeoutMs = callMs): Promise<void> {
     this.host.see(version)
     await this.replicaDriver.reach(version, timeoutMs)

@@ -17,7 +17,7 @@ import { otherUser } from './link-errors.ts'
 
 export type { Note }
 
-/** For an outbox in memory. */
+/** A note that is not stored, for an outbox in memory. */
 function noteHere(): Note {
   let noted: string | null = null
   return {
@@ -34,7 +34,7 @@ const unconfirmed = (): HarmonyError =>
 export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewhere {
   const owner = core.who().id
 
-  // The outbox is that of one user. Its drafts wait until that one has signed in again.
+  // The outbox belongs to one user. Its drafts wait until that user has signed in again.
   const isOwner = (): boolean => core.who().id === owner && core.opener.named !== 'other'
   const assertOwner = (): void => {
     if (!isOwner()) throw otherUser()

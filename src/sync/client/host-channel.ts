@@ -64,7 +64,7 @@ interface Departure {
 }
 
 const batchesMax = 8
-/** All of a `call` but its argument. */
+/** The maximum size of a `call` without its argument. */
 const headBytesMax = 1024
 
 export class HostChannel implements DraftChannel {
@@ -76,7 +76,7 @@ export class HostChannel implements DraftChannel {
   private readonly unanswered = new WriteWindow(() => this.core.writes.window ?? 1)
   /** The mutators and schema versions for which the host has asked for a base. */
   private readonly migrated = new Set<string>()
-  /** The serials of the drafts that the connection has got, and has not sent in full. */
+  /** The serials of the drafts that the connection has started to send, and not finished. */
   private readonly uploading = new Set<number>()
   private watermark: Promise<Watermark | undefined> | undefined
   private last: Promise<Departure> | undefined
@@ -114,7 +114,7 @@ export class HostChannel implements DraftChannel {
     })
   }
 
-  /** A guest's upload cannot resume, so that of an earlier draft is not stopped for a later one. */
+  /** A guest's upload cannot resume, so a later draft does not interrupt an earlier one's. */
   interrupt(serial: number | undefined): void {
     if (serial === undefined ? this.uploading.size > 0 : this.uploading.has(serial)) this.core.writes.stopUpload()
   }
@@ -295,7 +295,7 @@ function merged(): Outcome {
   return { reason, cause: new HarmonyError('COMMIT_UNKNOWN', reason) }
 }
 
-/** @param mayBeDone It was sent before, and no answer has come. */
+/** @param mayBeDone The draft was sent before, and no answer has come. */
 function refusedFor({ code, message }: HarmonyError, mayBeDone: boolean): Outcome {
   const reason = mayBeDone ? `${message}; this may have been done before` : message
   return { reason, cause: new HarmonyError(code, reason, { maybeCommitted: mayBeDone }), isOfOutbox: true }

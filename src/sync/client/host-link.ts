@@ -52,7 +52,7 @@ export interface HostLinkOptions extends ConnectionOptions {
 export type Conflict = Input & { readonly type: 'conflict' }
 
 export interface LinkEvents {
-  /** The connection, the identity or the replica has another state. */
+  /** Called when the state of the connection, the identity or the replica changes. */
   onChange(): void
   /** Called before a new connection gets the waiting requests. */
   onOnline(host: Host): void
@@ -88,7 +88,7 @@ export class HostLink implements RequestsLink {
   private readonly silence: Silence
   private readonly waiters: Waiters
   private readonly askToken: (retriesNull: boolean) => void
-  /** The first input is being handled. Effects may cause more. */
+  /** The queue of inputs. The first is being handled, and its effects may add more. */
   private readonly inputs: Input[] = []
   private run: Run
   private connection: Connection | undefined
@@ -155,7 +155,7 @@ export class HostLink implements RequestsLink {
     return this.last?.about?.roomId ?? this.options.roomId
   }
 
-  /** Another text for each room, also for two that had the same name. */
+  /** A unique id of the room. Two rooms that had the same name get different ids. */
   roomOf(roomId = ''): string {
     const { key } = this.options.address
     return key === undefined ? roomId : hexEncode(key)
@@ -383,7 +383,7 @@ export class HostLink implements RequestsLink {
     return this.requests.add(undefined, request, { connectionId: this.connectionId })
   }
 
-  /** Its caller waits no longer, but the host counts what it has opened. */
+  /** Releases a watch or snapshot whose caller has stopped waiting: the host still counts it. */
   private giveBack(answer: Answer): void {
     if (answer.type === 'watching') this.tell({ type: 'unwatch', watch: answer.watch }, this.connectionId)
     if (answer.type === 'state') this.tell({ type: 'release', state: answer.state }, this.connectionId)

@@ -33,8 +33,8 @@ import { SnapshotReads } from './snapshot-reads.ts'
 import { isTokenFailure } from './token.ts'
 
 /**
- * What a watch outlasts: a lost connection, other rights, and a host that is busy, has no leader,
- * or is stopping.
+ * The errors that a watch survives: a lost connection, changed rights, and a host that is busy, has
+ * no leader, or is stopping.
  */
 const interruptions: ReadonlySet<ErrorCode> = new Set(['SNAPSHOT_TOO_OLD', 'TIMEOUT', 'NO_QUORUM', 'CLOSED'])
 
@@ -62,7 +62,7 @@ export class HostSource implements Source {
   private readonly limiter: ReadLimiter
   /** The snapshots of live results, by name. */
   private readonly snapshots = new Map<string | undefined, SnapshotReads>()
-  /** The last of them, if it has expired before its reads were done. */
+  /** The last snapshot, if it expired before its reads were done. */
   private unfinished: SnapshotReads | undefined
   /** The newest version that the app has been shown, and its timeline. */
   private shown = { version: 0, timeline: '' }
@@ -103,7 +103,7 @@ export class HostSource implements Source {
     this.shown = { version: Math.max(this.seen, version), timeline: this.link.history }
   }
 
-  /** What was read until now may not be what the guest may read. */
+  /** Notes the current rights. If they have changed, earlier reads may be outdated. */
   seeRights(fingerprint: number): void {
     if (this.rights !== undefined && this.rights !== fingerprint) {
       this.rightsAt = this.shown.version
@@ -143,17 +143,17 @@ export class HostSource implements Source {
     return this.snapshots.get(snapshot)?.scan(request, ask) ?? this.paced(snapshot, ask)
   }
 
-  /** The caller of a read without a snapshot hears of a limit at once. */
+  /** Waits for rate limits. A read without a snapshot fails at once instead. */
   private paced<T>(snapshot: string | undefined, ask: () => Promise<T>): Promise<T> {
     if (snapshot === undefined) return ask()
     const endMs = this.link.timeouts.now() + patienceMs
     return this.snapshots.get(snapshot)?.paced(ask) ?? this.limiter.read(ask, () => this.link.timeouts.now() < endMs)
   }
 
-  /** A request of live results waits for rate limits. For it, a failure of `token` is transient. */
+  /** Runs a request of live results. Waits for rate limits; a failed `token` is transient. */
   private async forLive<T>(ask: () => Promise<T>): Promise<T> {
     try {
-      // The watch that is to be replaced may take the last place itself.
+      // Do not wait for the limit on watches: the watch being replaced may hold the last slot.
       return await this.limiter.repeat(
         ask,
         refusal => this.link.host !== undefined && (limitOf(refusal) ?? 'watches') !== 'watches',
@@ -325,7 +325,7 @@ export class HostSource implements Source {
 
 const lastVersionIn = (batches: Uint8Array): number | undefined => unpackBatches(batches).at(-1)?.version
 
-/** @param from How many entries come before those that count. */
+/** @param from The number of leading entries to skip. */
 export function differentValues(entries: PackedEntries, from: number): number {
   const values = new DistinctValues()
   const source = viewOf(entries.bytes)

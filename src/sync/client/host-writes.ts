@@ -163,7 +163,7 @@ export class HostWrites {
     const { id } = this.writer.who()
     const leave = await this.direct.enter(bytes)
     const { version, result } = await this.writeNow(request, readIn?.(), endMs, id).finally(leave)
-    // The write stands, whatever becomes of the replica.
+    // The write is committed, even if the replica fails to catch up.
     await this.writer.untilReadable(version, endMs - this.link.timeouts.now()).catch(() => {})
     return { version: versionOf(version as never), result }
   }
@@ -195,7 +195,7 @@ export class HostWrites {
 /** Lengths, versions and bounds beside each key. */
 const itemBytes = 32
 
-/** About that of its message. */
+/** The approximate size of the write's message. */
 function sizeOf({ ops, checks, ranges = [], additions = [] }: CoreWrite): number {
   let bytes = 0
   for (const { key } of [...ops, ...checks, ...additions]) bytes += itemBytes + key.length

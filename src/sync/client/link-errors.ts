@@ -6,7 +6,7 @@ import type { Answer, Welcome } from '../protocol/answers.ts'
 
 export interface Outgoing {
   readonly bytes: Uint8Array
-  /** The version of the protocol that it needs. */
+  /** The protocol version that the request needs. */
   readonly protocol: number
   readonly isIntent?: boolean
   /** See `Asking`. */
@@ -14,7 +14,7 @@ export interface Outgoing {
   readonly user: string | undefined
 }
 
-/** Sent, it would only end the connection, and be sent again over the next one. */
+/** Why a request must not be sent: it would only end this connection, and then the next one. */
 export function refusalOf(
   { bytes: { length }, protocol, isIntent, history, user }: Outgoing,
   {

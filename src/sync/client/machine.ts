@@ -46,7 +46,7 @@ export interface Token {
   readonly bytes: Uint8Array
   /** Equal hints mean the same user (`token-hint.ts`). */
   readonly hint: string
-  /** It is no JWT, so another hint may mean the same user, too. */
+  /** The token is not a JWT, so a different hint may still mean the same user. */
   readonly isOpaque: boolean
 }
 
@@ -95,7 +95,7 @@ export interface Login {
   readonly answer: 'none' | 'failed' | Token
   /** The last token that was sent. */
   readonly presented: Token | undefined
-  /** It has returned a token, so a later `null` may be a failure of the login. */
+  /** `token` has returned a token before, so a later `null` may be a failure of the login. */
   readonly hasSignedIn: boolean
 }
 
@@ -176,7 +176,7 @@ const tokenPolls = { minMs: 500, maxMs: 10_000 } as const
 const attemptsAtFullHost = 3
 const limitsOfFullHost: readonly unknown[] = ['links', 'linksPerAddress', 'awakeMax']
 
-/** `connectNow` starts it. */
+/** The state before the first `connectNow`. */
 export const initial: State = {
   connection: { type: 'waiting', failures: 0 },
   identity: { type: 'unknown', last: undefined },
@@ -191,7 +191,7 @@ export function step(before: State, input: Input): Step {
   const next: Next = { ...before, effects: [] }
   apply(next, input)
   if (next.connection.type !== 'closed') openCached(next)
-  // CLI1 and CLI2: it is read again only after the store has reported that it is current.
+  // CLI1 and CLI2: the replica is read again only after the store reports it as current.
   if (next.replica.type === 'ready' && !isOwner(next)) next.replica = { ...next.replica, type: 'filling' }
   const { effects, ...state } = next
   assertInvariants(state)
@@ -280,7 +280,7 @@ function lose(next: Next): void {
   next.connection = { type: 'waiting', failures: failures + 1 }
   // A token may expire before the next attempt, and a question may never get its answer.
   next.login = { ...next.login, next: 'none' }
-  // All clients of a host lose it at the same time.
+  // Jitter, because all clients of a host lose their connections at the same time.
   next.effects.push({ type: 'disconnect' }, { type: 'timer', ms: backoffMs(reconnects, failures), hasJitter: true })
 }
 

@@ -21,7 +21,7 @@ export interface Asking {
   readonly isWrite?: boolean
   /** For a host that takes pipelined writes. A second connection gets the write as repeated. */
   readonly sequence?: Sequence | undefined
-  /** The request means nothing in another history (`history-fingerprint.ts`). */
+  /** The only history in which the request is valid (`history-fingerprint.ts`). */
   readonly history?: string | undefined
   /** The caller's user id. The request must not take effect in the name of a later user. */
   readonly user?: string | undefined
@@ -40,13 +40,13 @@ export interface OutgoingWrite {
 
 interface Pending extends Outgoing {
   readonly stream: string | undefined
-  /** It ends with its connection. */
+  /** The request fails when its connection ends. */
   readonly isBound: boolean
   readonly isWrite: boolean
   readonly sequence: Sequence | undefined
-  /** It does not wait for something to happen, as a watch does. */
+  /** The host answers at once. False for a request that waits for an event, as a watch does. */
   readonly isPrompt: boolean
-  /** How many connections have got it. */
+  /** How many connections the request was sent on. */
   sent: number
   readonly decided: OutgoingWrite['decided']
   readonly onLeft: Asking['onLeft']
@@ -94,7 +94,7 @@ export class Requests {
     const number = this.nextNumber++
     const asked = request(number)
     const isDraft = user !== undefined && !isWrite
-    // It may be called before `answer` is assigned.
+    // `decided` may be called before `answer` is assigned.
     const decided = () =>
       Promise.resolve()
         .then(() => answer)
@@ -179,7 +179,7 @@ export class Requests {
     return this.link.host?.about?.writeWindow !== undefined
   }
 
-  /** Under the new run, a host would take the writes that were sent for new ones. */
+  /** Fails the writes that were sent: under the new run, a host would take them for new ones. */
   private startRun(): void {
     for (const pending of [...this.pending.values()])
       if (mayCommit(pending)) pending.settle(unknown('the host no longer knows the writes of this tab'))

@@ -98,7 +98,7 @@ export class RoutedSource implements Source {
     const { spaces, since, timeoutMs } = request
     if (spaces !== undefined) throw forbiddenToGuests('use spaces')
     const after = since === undefined ? 0 : (parseVersion(since) ?? 0)
-    // Its caller has the version from elsewhere.
+    // The caller may have got this version from elsewhere, ahead of the replica.
     if (
       this.replicaDriver.view !== undefined &&
       after > this.replicaDriver.view.version &&

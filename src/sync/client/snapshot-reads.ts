@@ -23,7 +23,7 @@ type GetMany = (keys: readonly Uint8Array[]) => Promise<PackedEntries>
 type GetPages = (pages: readonly FirstPage[]) => Promise<readonly CorePage[]>
 
 interface WantedPage extends FirstPage {
-  /** Undefined: it needs a request of its own. */
+  /** Gets undefined if the page needs a request of its own. */
   readonly resolve: (page: CorePage | undefined) => void
 }
 
@@ -76,7 +76,7 @@ export class SnapshotReads {
     try {
       return { count: keys.length, bytes: concatBytes(...(await Promise.all(keys.map(entryOf)))) }
     } catch (error) {
-      // The keys of another caller may be the reason.
+      // Another caller's keys in the same request may have caused the error.
       if (!isHarmonyError(error, 'FORBIDDEN') && !isHarmonyError(error, 'TOO_LARGE')) throw error
       const entries = await this.paced(() => ask(keys))
       for (const [i, entry] of split(entries).entries()) {
@@ -198,7 +198,7 @@ export class SnapshotReads {
   }
 }
 
-/** Returns a replica of the bytes of each entry. */
+/** Returns the bytes of each entry separately. */
 function split(entries: PackedEntries): Uint8Array[] {
   const parts: Uint8Array[] = []
   let from = 0

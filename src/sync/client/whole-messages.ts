@@ -23,7 +23,7 @@ export class WholeMessages implements Transport {
   private readonly failed: FailedUploads
   /** The sizes of the uploads whose pongs are due. */
   private readonly uploads: number[] = []
-  /** When the first of them got the line. */
+  /** When the first of these uploads began to be sent. */
   private sinceMs = 0
 
   constructor(options: TransportOptions, failed: FailedUploads) {

@@ -84,7 +84,7 @@ const types = {
   error: 22,
 } as const
 
-/** With `About.compact`, it takes the place of `rows`, and of `changes` without a gap. */
+/** With `About.compact`, this answer replaces `rows`, and `changes` without a gap. */
 export interface Compact {
   readonly type: 'compact'
   readonly version: number
@@ -156,7 +156,7 @@ export type Answer =
 export interface About {
   /** The name of the room. */
   readonly room?: string | undefined
-  /** Of a hosted room. A name that is used again has another id, and a rollback the same. */
+  /** The id of a hosted room. It changes when a name is reused, but not after a rollback. */
   readonly roomId?: string | undefined
   /** The peer that answers. */
   readonly peer?: string | undefined
@@ -266,7 +266,7 @@ export function encodeHostMessage(message: HostMessage): Uint8Array {
 }
 
 function encodeAnswer(number: number, answer: Answer): Uint8Array {
-  // The most frequent one by far, in which many guests get the same bytes.
+  // By far the most frequent answer. Many guests get the same bytes.
   if (answer.type === 'commits') {
     const head = new ByteWriter(16).u8(types.commits).varint(number).finish()
     return concatBytes(head, answer.batches)

@@ -32,7 +32,7 @@ export const isAck = (frame: Uint8Array): boolean => frame.length === 1 && frame
 export interface ChunksOptions {
   readonly clock: Pick<Clock, 'now'>
   readonly timeouts: Pick<PausableClock, 'pause'>
-  /** Of a message that arrives in chunks. */
+  /** The maximum size of a message that arrives in chunks. */
   readonly messageBytesMax: number
   write(frame: Uint8Array): void
 }

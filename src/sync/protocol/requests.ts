@@ -88,7 +88,7 @@ interface RequestSpec {
   readonly needs: Right
   /** Counted against `requestsPerSecond`. The host paces `next` and `presence` itself. */
   readonly cost: 0 | 1
-  /** The version of the protocol that has brought it. Default: 1. */
+  /** The protocol version that introduced the request. Default: 1. */
   readonly since?: number
 }
 
@@ -176,8 +176,8 @@ export type GuestRequest =
     }
 
 /**
- * They carry a pipelined write. `isDraft` names its stream. With `isBase`, the next `packed` of
- * that stream may be a delta against it.
+ * Requests that carry a pipelined write. `isDraft` names its stream. With `isBase`, the next
+ * `packed` of that stream may be a delta against that write.
  */
 export type UploadRequest = { readonly isDraft: boolean } & (
   | { readonly type: 'packed'; readonly isDelta: boolean; readonly isBase: boolean; readonly payload: Uint8Array }
@@ -214,7 +214,7 @@ type PlainRequest =
       /** The range is one of an index. The page has its documents instead. */
       readonly follow: boolean
     }
-  /** Of one held state. Only for a host with `About.live`. */
+  /** Pages of one retained snapshot. Only for a host with `About.live`. */
   | { readonly type: 'pages'; readonly number: number; readonly state: number; readonly pages: readonly FirstPage[] }
   | { readonly type: 'hold'; readonly number: number; readonly at: SnapshotSelector }
   | { readonly type: 'release'; readonly state: number }
@@ -280,7 +280,7 @@ type PlainRequest =
   | { readonly type: 'recall'; readonly outbox: string; readonly serial: number }
   /** Asks for the version of a linearizable read. */
   | { readonly type: 'latest'; readonly number: number }
-  /** The same, with the host's ends of these epochs. Only for a host that has sent an ancestry. */
+  /** As `latest`, plus where these epochs end at the host. Only if it has sent an ancestry. */
   | { readonly type: 'compare'; readonly number: number; readonly ancestry: Ancestry }
   /** Asks whether the host has lost the room of an earlier `About.registration`. */
   | { readonly type: 'wasLost'; readonly number: number; readonly registration: string }
@@ -295,7 +295,7 @@ export type RequestType = keyof typeof requests
 const typeOnWire = (request: GuestRequest): RequestType => (isIntent(request) ? 'intent' : request.type)
 export const isIntent = (request: GuestRequest): boolean => request.type === 'write' && request.intent !== undefined
 export const firstVersionOf = (type: RequestType): number => (requests[type] as RequestSpec).since ?? 1
-/** The version of the protocol that a host needs for it. */
+/** The protocol version that a host needs for the request. */
 export const versionFor = (request: GuestRequest): number =>
   request.type === 'write' && request.additions !== undefined ? 2 : firstVersionOf(typeOnWire(request))
 export type ReadRequest = GuestRequest & { readonly type: 'get' | 'page' | 'watch' }
@@ -321,7 +321,7 @@ export const isDraft = (request: WriteRequest | CallRequest): boolean =>
 export const idempotencyKeyIn = (request: WriteRequest | CallRequest): string | undefined =>
   (request.type === 'write' ? request : request.direct)?.idempotencyKey
 
-/** How many keys and ranges the host looks up for it, about. */
+/** About how many keys and ranges the host looks up for the request. */
 export function lookupsOf(request: GuestRequest): number {
   switch (request.type) {
     case 'get':
@@ -626,7 +626,7 @@ function writeWrite(
   if (additions !== undefined) writeAdditions(writer, additions)
 }
 
-/** Only to the keys of users: a host keeps the totals of collections itself. */
+/** A guest may add only to user keys: the host maintains the totals of collections itself. */
 function readGuestAdditions(reader: ByteReader): readonly Addition[] | undefined {
   const additions = readAdditions(reader, readKey, bigintBitsMax / 8) ?? []
   const isOfUser = ({ key, total }: Addition): boolean => total === undefined && !isRow(key)
@@ -684,7 +684,7 @@ function writeRange(writer: ByteWriter, { from, to }: ByteRange): ByteWriter {
   return writer
 }
 
-/** The ends need not be keys: the end of a prefix is none. */
+/** The bounds need not be valid keys: the end of a prefix is not one. */
 function readRange(reader: ByteReader): ByteRange {
   const bounds = within(reader, 0, 3)
   return {

@@ -20,14 +20,14 @@ export interface Part {
 }
 
 export class SendQueue {
-  /** The memory that it holds. */
+  /** The total size of the queued messages. */
   bytes = 0
   /** The largest message since the queue was empty. */
   largest = 0
   private readonly small: Queued[] = []
   /** Large messages, and the small ones that follow them in their streams. */
   private readonly bulk: Queued[] = []
-  /** In the first message of `bulk`. */
+  /** How many bytes of the first message in `bulk` have been taken. */
   private offset = 0
   /** The bytes of `small` that were taken since the last turn of `bulk`. */
   private overtaken = 0

@@ -55,7 +55,7 @@ export interface OwnMergeHost extends MergeWork {
   /** The store of the device. */
   readonly local: ReplicaStore
   readonly stored: StoredReplica
-  /** Below `db`. */
+  /** The core under `db`. */
   readonly core: Backend
   readonly link: Pick<HostLink, 'seen' | 'last'>
 }
@@ -90,7 +90,7 @@ export async function mergeOwnData(host: OwnMergeHost): Promise<void> {
       const pass = new Pass(host, states, final, merge)
       await pass.run().finally(() => releaseStates(states))
       const hasDeleted = merge !== undefined && pass.deferred.size > 0 && (await repeatDeletions(merge))
-      // What was deferred has had its chance once a pass changes nothing.
+      // Deferred refusals become final once a pass changes nothing.
       final = pass.hasAdded || hasDeleted ? new Map() : pass.deferred
       if (pass.hasSeenItems) return
       // Only the catalog and empty spaces are left.
@@ -202,7 +202,7 @@ async function settleSending({ local, core }: OwnMergeHost): Promise<void> {
 class Pass {
   hasSeenItems = false
   hasAdded = false
-  /** By the text of their keys in the store. */
+  /** The refusals of items to retry in the next pass, by the text of their keys in the store. */
   readonly deferred = new Map<string, Refusal>()
   private readonly host: OwnMergeHost
   private readonly states: readonly (OwnState & SavedState)[]

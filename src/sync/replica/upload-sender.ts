@@ -24,7 +24,7 @@ const hopefulBaseBytesMax = 64 * 1024
 
 export class UploadSender {
   readonly connectionId: number
-  /** Of the large writes since the last time that none was under way. */
+  /** The progress of large writes, since the last time that none was under way. */
   readonly progress = { done: 0, total: 0 }
   private readonly host: SenderHost
   private readonly isDraft: boolean

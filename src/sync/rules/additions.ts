@@ -18,7 +18,7 @@ import type { WriteRequest } from '../protocol/requests.ts'
 import { firstOf, type ReadRights } from './read-rights.ts'
 import type { RuledOp } from './write-rules.ts'
 
-/** Of one connection, which has one write at a time. Call the methods in their order. */
+/** One instance per connection, which has one write at a time. Call the methods in order. */
 export class GuestAdditions {
   /** The latest attempt has seen a sum or its number. The next one will probably do so, too. */
   private isSumSeen = false
@@ -43,7 +43,7 @@ export class GuestAdditions {
     return ops.map(op => ({ ...op, onSeen }))
   }
 
-  /** Once the rules have allowed it. @throws CONFLICT if a sum that they have seen is outdated. */
+  /** Call it once the rules allow the write. @throws CONFLICT if they saw an outdated sum. */
   async add(tx: CoreTransaction, additions: readonly Addition[]): Promise<void> {
     const keys = additions.map(({ key }) => key)
     const read = new Set(tx.reads.keys.map(key => keyText(key)))

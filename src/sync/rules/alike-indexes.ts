@@ -111,7 +111,7 @@ export function alikeChanges(
 ): CoreOp[] {
   const added = new Set<string>()
   const changes = new Map<string, CoreOp>()
-  /** By id: the entries that the commit deletes, and whether one of them has made it readable. */
+  /** By id: the entries that the commit deletes, and whether one made the document readable. */
   const touched = new Map<string, { readonly deleted: Uint8Array[]; hasLeft: boolean }>()
   for (const op of ops) {
     const { key } = op

@@ -25,10 +25,10 @@ export interface GuardHost extends RulesHost {
 interface Operand {
   /** Its place in the lookup, such as `where.email`. */
   readonly at: string
-  /** The fields that it is about, as far as they are known. */
+  /** The fields that the value applies to, as far as they are known. */
   readonly fields: readonly (string | undefined)[]
   readonly value: unknown
-  /** It stands without an operator. */
+  /** The value is given directly, without an operator. */
   readonly isBare?: boolean
 }
 
@@ -44,7 +44,7 @@ export class ClaimGuard {
   private readonly host: GuardHost
   private readonly what: string
   private readonly isCall: boolean
-  /** The claims that the run has read in vain, each with what it has got. */
+  /** The missing or empty claims that the run has read, each with the value that it got. */
   private readonly lacking = new Map<string, unknown>()
   /** The rule has taken the claims of a user who has none. It may read from a copy of them. */
   private lacksAll = false
@@ -129,7 +129,7 @@ export class ClaimGuard {
     return new Proxy<Who['claims']>(claims, { get })
   }
 
-  /** A copy whose prototype hears of absent names. `structuredClone` would refuse a proxy. */
+  /** A copy whose prototype records reads of absent names. `structuredClone` refuses a proxy. */
   private watched<T>(claims: T, own: string, copies: Map<unknown, unknown>): T {
     if (copies.has(claims)) return copies.get(claims) as T
     if (isArray(claims)) return this.watchedList(claims, own, copies) as T

@@ -20,9 +20,9 @@ import { firstOf, type ReadRights } from './read-rights.ts'
 
 /** Rows of documents, as text. */
 export interface Found {
-  /** The guest inserts them, but there are others with their ids, which it may not read. */
+  /** Rows that the guest inserts, but whose ids belong to documents that it may not read. */
   readonly taken: ReadonlySet<string>
-  /** The guest has read them as they are. */
+  /** Rows whose current version the guest has read. */
   readonly seen: ReadonlySet<string>
 }
 
@@ -56,7 +56,7 @@ export async function checkConditions(
       const { key, at } = check
       const isDocument = isRow(key) && !isNote(key) && entries.present
       const isUnauthorized = isDocument && rights.documents?.mayRead(key, entries) !== true
-      // What the guest may not read has no version for it.
+      // A row that the guest may not read counts as absent.
       const found = isUnauthorized ? timestamp(0) : entries.timestamp()
       if (found !== at) throw new ForGuest(refusalOf({ type: 'conflict', check: i, found }, checks))
       if (isUnauthorized && isInsert(check)) taken.add(keyText(key))

@@ -42,7 +42,7 @@ interface Scope extends Values {
 /** The indexes of a collection that the rules name, and those that are alike. */
 type OpenIndexes = Readonly<Record<'named' | 'alike', readonly OpenIndex[]>>
 
-/** For each index. A watch compares each changed key with all its ranges. */
+/** The limit per index. A watch compares each changed key with all its ranges. */
 const watchedRangesMax = 256
 /** A guest reads the catalog often. Beyond this, it learns only that parts of an index are open. */
 const toldScopesMax = 16
@@ -54,7 +54,7 @@ export class DocumentRights {
   private readonly totals = new Map<string, OpenTotal[]>()
   /** Each catalog has its own objects, and may have other numbers. */
   private readonly indexes = new WeakMap<RowOwner['collection'], OpenIndexes>()
-  /** Equal for equal rights. */
+  /** A fingerprint: equal rights have equal texts. */
   readonly text: string
 
   /** @throws VALIDATION, INVALID_KEY, TOO_LARGE */
@@ -134,7 +134,7 @@ export class DocumentRights {
     )
   }
 
-  /** The index, if the key is its `fitKeyOf`. */
+  /** The owner of the index whose `fitKeyOf` is this key, if any. */
   fitOwnerOf(key: Uint8Array): RowOwner | undefined {
     const owner = isRow(key) ? this.documents.ownerOf(key) : undefined
     return owner?.index && !owner.index.words && equalBytes(key, fitKeyOf(owner.index)) ? owner : undefined
@@ -264,7 +264,7 @@ export class DocumentRights {
   changes(commit: CoreBatch, isAsked: (key: Uint8Array) => boolean): CoreBatch {
     const { ops } = commit
     if (!ops.some(({ key }) => isRow(key))) return commit
-    /** The keys of documents that have lost an entry there, as text. */
+    /** The keys of documents that have lost an entry in an index of the rules, as text. */
     const left = new Set<string>()
     /** Collections in which the commit puts a readable entry of a unique index. */
     const taken = new Set<RowOwner['collection']>()
@@ -274,7 +274,7 @@ export class DocumentRights {
       if (owner?.index === undefined || (type === 'put' && !owner.index.unique)) continue
       if (!this.opensEntries(owner, key)) continue
       if (!owner.index.unique) left.add(keyText(keyIn(owner.collection.number, idOfEntry(key, owner.index))))
-      // Such a key does not say whose it was, so the guest has to read again.
+      // A deleted unique entry does not name its document, so the guest has to read again.
       else if (type === 'delete') resync = true
       else taken.add(owner.collection)
     }
@@ -373,7 +373,7 @@ export class DocumentRights {
   }
 }
 
-/** In place: a copy for each right would take quadratic time. */
+/** Appends in place: a copy for each right would take quadratic time. */
 function appended<T>(list: T[] | undefined, more: readonly T[]): T[] {
   list?.push(...more)
   return list ?? [...more]
@@ -411,9 +411,7 @@ export const forbidden = (what: string): HarmonyError =>
     `the rules of this room do not let guests like this one read ${what}. See read in defineRules`,
   )
 
-/**
- * Passes. After a permanent refusal, a live result would not read again when the data are there.
- */
+/** A retryable error: after a permanent one, a live result would not read the restored data. */
 export const restoring = (): HarmonyError =>
   new HarmonyError('TIMEOUT', 'the documents of this room are being restored; retry later')
 

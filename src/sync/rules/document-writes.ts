@@ -45,11 +45,11 @@ interface DocumentOp {
   readonly definition: Definition
   readonly id: KeyPart
   readonly row: CoreOp
-  /** The last one before it on the same document, in the same write. */
+  /** The previous operation on the same document in this write. */
   readonly previous: DocumentOp | undefined
-  /** What the database has, or why no rule can see it. Only for a document's first operation. */
+  /** The stored document, or why no rule can see it. Only for a document's first operation. */
   readonly stored: Outcome | undefined
-  /** Whether the guest has read that. */
+  /** Whether the guest has read the stored document. */
   readonly isSeen: boolean
 }
 
@@ -57,7 +57,7 @@ interface Reference {
   /** The id of the referring document. */
   readonly id: KeyPart
   readonly field: string
-  /** The collection and the encoded id that it names. */
+  /** The collection and the encoded id of the referenced document. */
   readonly to: string
   readonly target: Uint8Array
 }
@@ -116,7 +116,7 @@ export class DocumentWrites {
       const text = keyText(row.key)
       const previous = this.last.get(text)
       const stored = previous !== undefined || taken.has(text) ? undefined : await this.storedAt(id, definition)
-      // The rights of a guest to read it follow from fields that may have lost their meaning.
+      // A guest's right to read an unmigrated document rests on fields that may be outdated.
       if (stored instanceof ForGuest && !isMember) throw stored
       const op = { definition, id, row, previous, stored, isSeen: seen.has(text) }
       this.ops.push(op)
@@ -188,7 +188,7 @@ export class DocumentWrites {
     }
   }
 
-  /** No order swaps unique values, so such a document goes together with the updates after it. */
+  /** No order of single updates swaps unique values, so the later updates then join this one. */
   private async store(documents: Documents, position: number): Promise<void> {
     const op = this.ops[position]!
     try {
@@ -205,7 +205,7 @@ export class DocumentWrites {
     }
   }
 
-  /** No order deletes a cycle of references, so it goes together with the deletions after it. */
+  /** No order of single deletes removes a cycle of references, so later deletions join this one. */
   private async delete(documents: Documents, position: number): Promise<void> {
     const { id, definition } = this.ops[position]!
     try {
@@ -243,7 +243,7 @@ export class DocumentWrites {
     }
   }
 
-  /** Whether its target exists after this write, and these rights open it. */
+  /** Whether the reference's target exists after this write, and these rights let it be read. */
   async isReadable({ to, target }: Reference, rights: ReadRights): Promise<boolean> {
     const prefix = this.host.documents?.prefixOf(to)
     if (prefix === undefined) return false
@@ -298,7 +298,7 @@ export class DocumentWrites {
     if (sent === undefined) return refusal('INVALID_VALUE', `the host cannot decode this document of "${name}"`)
     try {
       const document = yield* acceptedOutput(definition, sent, before)
-      // The rules decide about the id of the row, and the document is stored under its own.
+      // The rules judge the row's id, but the document is stored under its own. They must match.
       if (equalBytes(encodeId(document[key], key), row.key.subarray(prefixBytes))) return document
       return refusal('INVALID_KEY', `the ${key} of this document is not that of its row`)
     } catch (error) {
@@ -308,7 +308,7 @@ export class DocumentWrites {
     }
   }
 
-  /** Returns a refusal if it cannot be migrated. */
+  /** The stored document, or a refusal if it cannot be migrated. */
   private async storedAt(id: KeyPart, definition: Definition): Promise<Outcome | undefined> {
     await this.pause()
     try {
@@ -339,13 +339,13 @@ const documentErrorCodes = [
   'INVALID_VALUE',
 ]
 
-/** In contrast to errors that are about the host. */
+/** True for errors about the document, false for errors about the host. */
 const isAboutDocument = (error: unknown): error is HarmonyError =>
   isHarmonyError(error) && documentErrorCodes.includes(error.code)
 
 const bytesOf = (bytes: Uint8Array) => ({ bytes, valueFrom: 0, valueTo: bytes.length })
 
-/** Encoded. A value that can be no id becomes one that no document has. */
+/** The encoded ids in a field. An invalid id becomes one that no document has. */
 function idsIn(document: Fields | undefined, field: string): readonly Uint8Array[] {
   const ids = [fieldOf(document, field)].flat().filter(id => id !== undefined && id !== null)
   return ids.map(id => {

@@ -91,9 +91,9 @@ interface Step {
 export interface Ran {
   /** The row of the document, if that changes. */
   readonly op: CoreOp | undefined
-  /** Its version in the transaction. */
+  /** The row's version in the transaction. */
   readonly check: WriteCheck
-  /** Before the step. A deletion does not read it. */
+  /** The document before the step. A deletion does not read it. */
   readonly current: Fields | undefined
   readonly document: Fields | undefined
   /** As `Edit.change`. */
@@ -120,7 +120,7 @@ export async function runDraft(
   // U12: a document that is forbidden to the guest counts as absent.
   const found = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
   const stored = before === undefined ? found : before.type === 'put' ? wholeOf(before.value) : undefined
-  // The delete of one that was on the screen would count as committed without its effect.
+  // Otherwise the delete of a document that was on the screen would commit without effect.
   const deletesSeen = write === 'delete' && fieldOf(fieldOf(argument, 'names'), 'isBlind') !== true
   if (deletesSeen && stored === undefined && rights.documents?.hidesIn({ from: key, to: undefined }))
     throw new HarmonyError(
@@ -149,7 +149,7 @@ function untilUpdated(error: unknown): never {
 const olderThan = (what: string): ForGuest =>
   new ForGuest(new HarmonyError('NO_QUORUM', `this host has an older schema than ${what}; retry when it is up to date`))
 
-/** An outbox would send a draft again after the errors of a write, such as UNIQUE. */
+/** Turns an error of a write, such as UNIQUE, into a refusal: an outbox would retry the error. */
 export function asRefusal(error: unknown): never {
   if (!(error instanceof ForGuest)) throw error
   const reason = refusalOf(error.error)

@@ -60,7 +60,7 @@ export class HostDocuments {
   private readonly memory: CatalogMemory
   private owners: ReadonlyMap<number, RowOwner> = new Map()
   private totals: ReadonlyMap<number, TotalOwner> = new Map()
-  /** Another object as soon as `ownerOf` says something else of a number than before. */
+  /** Replaced by a new object whenever `ownerOf` maps a number to a different owner. */
   numbering: object = {}
 
   /** @throws VALIDATION */
@@ -143,7 +143,7 @@ export class HostDocuments {
     return definitions.every(definition => {
       const collection = known && collectionIn(known.catalog, definition.name)
       if (collection === undefined || collection.version < definition.version) return false
-      // Newer code looks after its own.
+      // Newer code has changed this collection, and builds its indexes itself.
       if (collection.version > definition.version) return true
       if (definition.declaredTotals?.some(total => !isComplete(collection, totalIn(collection, total)))) return false
       return !definition.indexes.some(index => isPending(collection, index))
@@ -172,7 +172,7 @@ export class HostDocuments {
   }
 }
 
-/** Whether no number stands for one thing in the one catalog, and for another in the other. */
+/** Whether every number that both catalogs use has the same meaning in both. */
 function haveSameNumbers(a: Catalog, b: Catalog): boolean {
   const inA = new Map(numbersOf(a))
   return numbersOf(b).every(([number, meaning]) => (inA.get(number) ?? meaning) === meaning)

@@ -51,9 +51,9 @@ interface IntentHost {
 
 interface Run {
   readonly tx: CoreTransaction
-  /** In the state of the transaction. */
+  /** The guest's rights in the transaction's snapshot. */
   readonly rights: ReadRights
-  /** Is awaited before each step that takes time. */
+  /** The run awaits this before each slow step. */
   readonly pause: () => Promise<void>
 }
 
@@ -61,7 +61,7 @@ export interface Resolved {
   readonly write: WriteRequest
   /** For a write by query: the prefix of its collection. */
   readonly scanned: Uint8Array | undefined
-  /** Call it after the write. Encoded as a value. */
+  /** Returns the encoded result. Call it after the write. */
   result(): Uint8Array
 }
 

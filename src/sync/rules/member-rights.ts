@@ -13,7 +13,7 @@ import { DocumentRights, forbidden, restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { ReadRights } from './read-rights.ts'
 
-/** Also of collections that the rules do not have: the replica has them, too. */
+/** Opens all documents, even of collections that the rules lack: the replica has those too. */
 class AllDocuments extends DocumentRights {
   override mayRead = (): boolean => true
   /** The catalog is the same as in the replica. */

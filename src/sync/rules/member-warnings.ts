@@ -9,7 +9,7 @@ export interface MemberWarning {
   readonly isLikelyMistake: boolean
 }
 
-/** @param rules Checked. */
+/** @param rules Must have passed `checkedRules`. */
 export function* memberWarnings({ access, write, collections, members }: Rules): Iterable<MemberWarning> {
   if (access === undefined) return
   const rules = Object.values(write ?? {})

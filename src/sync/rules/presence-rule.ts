@@ -35,7 +35,7 @@ export class PresenceRule {
     this.access = access
   }
 
-  /** @param isRetry It has failed with the same data before, which the operator was told. */
+  /** @param isRetry The rule has failed on the same data before, and that was reported. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
     const { rules, limits, report, collectionsIn } = this.host
     const { presence } = rules

@@ -70,7 +70,7 @@ export class ReadRule {
     this.ofMembers = new MemberRights(host.documents)
   }
 
-  /** @param isRetry It has failed with the same data before, which the operator was told. */
+  /** @param isRetry The rule has failed on the same data before, and that was reported. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
     const { rules, limits, documents, report, collectionsIn } = this.host
     const access = rules.access === undefined ? 'guest' : await this.access(who, state, isRetry).catch(rethrowDamage)
@@ -99,7 +99,7 @@ export class ReadRule {
   }
 
   /**
-   * Lets a write or a call in. In its transaction, so the result still holds at the commit.
+   * Admits a write or a call. Runs in its transaction, so the result still holds at the commit.
    * @throws ForGuest with FORBIDDEN or TIMEOUT, and the errors of reads.
    */
   async admits(who: Who, state: Reader): Promise<'member' | 'guest'> {

@@ -15,9 +15,9 @@ import { type ReplayedOp, ReplayState } from './replay-state.ts'
 import type { Queried } from './rule-reader.ts'
 
 export interface Step extends ReplayedOp {
-  /** Its collection. For a key, its rule stands for that. */
+  /** The step's collection or, for a key, its rule. */
   readonly group: string
-  /** By the run of its rule. Empty if the rule must not run again. */
+  /** What the step's rule has queried. Empty if the rule must not run again. */
   readonly queried: readonly Queried[]
 }
 
@@ -61,7 +61,7 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
     const documents = new Map<string, Step[]>()
     for (const step of this.steps) {
       const name = step.definition?.name
-      // Of two steps, one is always another.
+      // Two steps per collection suffice: at least one of them is not the step being checked.
       if (name !== undefined) documents.set(name, [step, ...(documents.get(name) ?? [])].slice(0, 2))
     }
     const isOutdated = (own: Step): boolean =>

@@ -1,4 +1,4 @@
-/** What a rule reads the database with. It counts, because rules run for each guest. */
+/** The reader that rules get. It counts their reads, because rules run for each guest. */
 
 import type { Entry, Key, KeyPart, Range, Reader, ReadOptions, Scan, ScanOptions, Who } from '../../api/types.ts'
 import type { ByteRange } from '../../base/bytes.ts'
@@ -27,10 +27,10 @@ export class RuleReader implements RuleState {
   private counted: RuleState['collections'] | undefined
   /** Calls of collections. */
   private queries = 0
-  /** So far. */
+  /** The keys and ranges read so far. */
   readonly reads: (Key | Range)[] = []
   readonly queried: Queried[] = []
-  /** Of the current run. */
+  /** The guard of the current run. */
   private guard: ClaimGuard | undefined
 
   constructor(reader: Reader, max: number, collectionsIn = ownCollections) {
@@ -47,7 +47,7 @@ export class RuleReader implements RuleState {
     return inTime(host.clock, host.limits.ruleMs, what, () => guard.run(who, rule))
   }
 
-  /** Only their reads, also if the state is a transaction. */
+  /** The collections with their read methods only, even if the state is a transaction. */
   get collections(): RuleState['collections'] {
     const counting = async <T>(reads: number, read: () => Promise<T>): Promise<T> => {
       this.queries += reads

@@ -207,7 +207,7 @@ const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {
   members: 1,
 }
 const writeRuleNames = { prefix: 1, collection: 1, readableReferences: 1, allow: 1 } as const
-/** They begin the ids of guests without a login. */
+/** Reserved names: they are the prefixes of the ids of guests without a login. */
 const takenNames = ['visitor', 'invite', 'token', 'member']
 const keyAddress = /^https:|^http:\/\/(localhost|127\.0\.0\.1|\[::1\])[:/]/
 
@@ -255,7 +255,7 @@ export function checkedRules(rules: Rules): Rules {
     }
     const text = prefix === undefined ? `of ${collection}` : keyText(prefixBytes(prefix, `write.${name}.prefix`))
     const other = prefixes.get(text)
-    // Their order in the file would decide, which is easy to overlook.
+    // The order of two such rules in the file would decide, which is easy to overlook.
     if (other !== undefined)
       throw invalid(
         `write.${other} and write.${name} are for the same ${prefix === undefined ? 'collection' : 'prefix'}; make one rule of them`,

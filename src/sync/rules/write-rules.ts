@@ -40,9 +40,9 @@ export interface Write {
   readonly who: Who
   /** `members.write` then decides about what no rule covers. */
   readonly isMember?: boolean
-  /** Without those on documents. */
+  /** The operations on keys. Those on documents are not included. */
   readonly ops: readonly RuledOp[]
-  /** Before the write. */
+  /** The state before the write. */
   readonly state: Reader
   /** Peers have their turn between the operations of a large write. */
   readonly pause: () => Promise<void>
@@ -57,7 +57,7 @@ export interface Verdict {
   readonly allowed: boolean
   /** The rule that has decided. Undefined: there is none for this key. */
   readonly rule: string | undefined
-  /** Why it is not allowed. */
+  /** Why the operation is refused. */
   readonly reason: string | undefined
   /** The keys and ranges that the rule has read. */
   readonly reads: readonly (Key | Range)[]
@@ -87,13 +87,13 @@ interface RunOptions {
   readonly report?: RulesHost['report']
 }
 
-/** In place of what a rule would have returned. */
+/** Stands for the result of a rule that has thrown. */
 const failed = Symbol('failed')
 
 export class WriteRules {
   private readonly rules: readonly Named[]
   private readonly host: RulesHost
-  /** The names of rules. */
+  /** The names of the rules that have had their warning. */
   private readonly warned = new Set<string>()
 
   constructor(host: RulesHost) {
@@ -312,7 +312,7 @@ const tooManyReads = (rule: string): ForGuest =>
 
 class WriteReader extends RuleReader implements RuleRead {
   private readonly written = new Map<string, RuledOp>()
-  /** Calls of `after`. */
+  /** Counts the calls of `after`. */
   afters = 0
 
   constructor({ state, ops }: Write, max: number) {

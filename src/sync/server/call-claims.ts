@@ -12,8 +12,8 @@ import { type Caller, recordOf } from './call-ids.ts'
 import type { WriteLedger } from './write-ledger.ts'
 
 /**
- * Call it before the function runs, and the result when its documents are written. That leaves out
- * the documents that the caller may not read (U12).
+ * Call it before the mutator runs, and call the returned function once the documents are written.
+ * That function leaves out the documents that the caller may not read (U12).
  */
 export function watchInserts(
   tx: CoreTransaction,
@@ -39,8 +39,8 @@ export function watchInserts(
 }
 
 /**
- * For an edit that has left before the answer to its creator.
- * @throws ForGuest, which sends it back with all later drafts.
+ * Checks an edit that was sent before the draft that created its document was answered.
+ * @throws ForGuest, which sends the edit back with all later drafts.
  */
 export async function assertClaim(request: CallRequest, ledger: WriteLedger): Promise<void> {
   const creator = recordOf(request)?.creator

@@ -23,7 +23,7 @@ import type { DocumentRights } from '../rules/document-rights.ts'
 export interface Caller {
   readonly user: string
   readonly rights: DocumentRights | undefined
-  /** With the writes of the call. Undefined if those cannot change the rights. */
+  /** The rights after the call's writes. Undefined if those cannot change the rights. */
   rightsAfter(): Promise<DocumentRights | undefined>
   readonly core: Pick<Data, 'getMany'>
 }
@@ -56,8 +56,8 @@ const again = (): HarmonyError =>
   new HarmonyError('CONFLICT', 'the call runs again with other ids', { retryable: true })
 
 /**
- * Call it before the function runs, and the result after it.
- * @returns Throws CONFLICT if the call has to run again.
+ * Call it before the mutator runs, and call the returned function afterwards.
+ * @returns A function that throws CONFLICT if the call has to run again.
  */
 export function deriveIds(
   tx: CoreTransaction,

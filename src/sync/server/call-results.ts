@@ -69,7 +69,7 @@ function withSortedFields(value: unknown): unknown {
 /** The row of one call. */
 export class CallResult {
   private readonly row: Uint8Array
-  /** Most drafts neither read nor store a row, so it is computed on demand. */
+  /** Computed on demand, because most drafts neither read nor store a row. */
   private readonly digest: () => Uint8Array
   private readonly hasKey: boolean
 

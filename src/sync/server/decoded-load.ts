@@ -8,9 +8,9 @@ import { tagDate, tagNamedArray } from '../../core-ports/encoding/value-format.t
 import type { CallRequest, WriteRequest } from '../protocol/requests.ts'
 import type { FairSemaphore } from './fair/semaphore.ts'
 
-/** About 50 MB. One write with more runs alone. */
+/** About 50 MB. A write with more objects runs alone. */
 export const objectsMax = 250_000
-/** Ordinary writes never wait. `writesInFlight` bounds their sum. */
+/** Writes with fewer objects never wait. `writesInFlight` bounds their sum. */
 const objectsMin = 500
 
 /** @param load Has the capacity `objectsMax`. */
@@ -26,7 +26,7 @@ export function whileDecoded<T>(
 
 export const isLight = (request: WriteRequest | CallRequest): boolean => objectsIn(request) < objectsMin
 
-/** At most this many: each object begins with its tag. */
+/** An upper bound on the objects in a request: each object begins with its tag. */
 function objectsIn(request: WriteRequest | CallRequest): number {
   const values =
     request.type === 'call'

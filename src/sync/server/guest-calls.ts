@@ -29,7 +29,7 @@ type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
 
 const resultBytesMax = 16 * 1024
 
-/** A function that is too slow this often, over at least this time, always is. */
+/** A function that times out this often, over at least `slowMsMin`, counts as always too slow. */
 const slowTimesMax = 10
 /** The page does not pause between two attempts if it gets other drafts. A busy host recovers. */
 const slowMsMin = 60_000
@@ -117,8 +117,8 @@ export class GuestCalls {
     } catch (error) {
       if (hasEnded) throw error
       this.host.report(error)
-      // Now all its calls of the database fail. If it waits for something else, and perhaps for
-      // ever, all drafts behind this one would wait, too. So they would if it is always slow.
+      // After the rollback, the function's database calls fail. If it hangs on something else, or
+      // is always slow, all drafts behind this one would wait too.
       await tx.rollback()
       const isHanging = await hangs(this.host.clock, running)
       const nowMs = this.host.clock.now()

@@ -61,9 +61,9 @@ const buildMs = 30_000
 const pauseMs = 100
 
 export interface GuestRoomOptions {
-  /** With the collections of the rules. */
+  /** The database, opened with the collections of the rules. */
   readonly db: Database
-  /** Below `db`. */
+  /** The core under `db`. */
   readonly core: Data
   readonly room: string
   /** Default: one that follows from the name and the secret. */
@@ -72,7 +72,7 @@ export interface GuestRoomOptions {
   readonly commitBudget?: CommitBudget | undefined
   readonly mayShareCommits?: SessionHost['mayShareCommits']
   readonly freeBytes?: StagingHost['freeBytes']
-  /** A generated one. */
+  /** The room's secret. It must be a generated one. */
   readonly secret: string
   /** Receives what guests are not told: errors of rules, and of the database. */
   readonly report: (error: unknown) => void
@@ -88,7 +88,7 @@ export class GuestHost implements OpenRoom {
   readonly limits: GuestLimits
   private readonly host: Omit<SessionHost, 'tenant' | 'queue' | 'memory'>
   private readonly laneOf: (tenant: Tenant) => SessionHost['queue']
-  /** Apart from those of sockets, so that rendering a page takes nothing from its user's tabs. */
+  /** Separate from the quotas of sockets, so rendering a page costs its user's tabs nothing. */
   private readonly localQuotas = once(() => {
     const { rules, limits, memberLimits } = this.gateway
     const counted = (limits: GuestLimits) => ({ limits, quotas: new Quotas(this.host.clock, limits) })
@@ -103,9 +103,9 @@ export class GuestHost implements OpenRoom {
   private readonly db: Database
   private readonly guard: RulesGuard
   private readonly oldRows: OldRows
-  /** Collections of which the operator knows that newer code has changed them. */
+  /** The collections already reported to the operator as changed by newer code. */
   private readonly outdated = new Set<string>()
-  /** The data in which the rules of this host are in force. */
+  /** The timeline in which the rules of this host are in force. */
   private admitsTo: { readonly timeline: string | undefined } | undefined
   private isClosed = false
 
@@ -191,7 +191,7 @@ export class GuestHost implements OpenRoom {
     })
   }
 
-  /** The pages of the app contain it. */
+  /** The guest key, which the pages of the app contain. */
   get key(): string {
     return encodeGuestKey(this.identity().publicKey)
   }
@@ -244,9 +244,8 @@ export class GuestHost implements OpenRoom {
   }
 
   /**
-   * Many guests can read documents by an index only. While a new one is built, they are better
-   * served by hosts with older rules, or wait for a moment. What takes long must not keep them from
-   * everything else.
+   * Waits up to `buildMs` for new indexes, because many guests can read documents only by an index.
+   * Meanwhile, hosts with older rules serve them better. A long build must not lock them out.
    */
   private async untilBuilt(documents: HostDocuments): Promise<void> {
     const { clock, core } = this.host

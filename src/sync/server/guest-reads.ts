@@ -108,7 +108,7 @@ export class GuestReads {
     })
   }
 
-  /** What is collected counts as memory of guests before it is sent, too. */
+  /** The collected entries count towards the memory of guests even before they are sent. */
   private async collect(
     keys: readonly Uint8Array[],
     documents: readonly DocumentRights[],
@@ -275,7 +275,7 @@ function withRowsAt(chosen: ReadonlySet<Uint8Array>, keys: readonly Uint8Array[]
 
 const numberOf = ({ version }: CoreSnapshot): number => parseVersion(version) ?? 0
 
-/** Transactions and live results read again after this code. */
+/** Transactions and live results retry after SNAPSHOT_TOO_OLD. */
 const unauthorizedThen = (): HarmonyError =>
   new HarmonyError('SNAPSHOT_TOO_OLD', 'this state is from before the rules let this guest read that; read again')
 

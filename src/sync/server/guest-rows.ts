@@ -59,7 +59,7 @@ export const dayOf = (wallMs: number): number => Math.floor(wallMs / (24 * 60 * 
 /** One run of a page. */
 export interface VisitorTab {
   readonly run: string
-  /** Its last write that took effect. */
+  /** The serial of the tab's last write that took effect. */
   readonly serial: number
   /**
    * Only for an outbox (`core-ports/serial-gaps.ts`). A host of 0.4 drops them with its next write.
@@ -78,13 +78,13 @@ export interface VisitorTab {
 export type OutcomeSpan = readonly [firstSerial: number, lastSerial: number, count: number]
 
 export interface VisitorRecord {
-  /** The last one to write comes last. */
+  /** Ordered by their last write, the most recent last. */
   readonly tabs: readonly VisitorTab[]
   /** The newest write of the tabs that are no longer listed. */
   readonly forgotten: number
   /** Days since 1970. */
   readonly day: number
-  /** Written on that day. */
+  /** The bytes written on that day. */
   readonly bytes: number
 }
 

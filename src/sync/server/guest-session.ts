@@ -107,7 +107,7 @@ export class GuestSession implements Inside, Session {
     return this.state.type === 'leaving'
   }
 
-  /** The peer has other data now. */
+  /** True if the peer's timeline has changed since this session began. */
   get isFormer(): boolean {
     return this.host.core.timeline?.() !== this.timeline
   }
@@ -198,7 +198,7 @@ export class GuestSession implements Inside, Session {
     this.endWhenIdle()
     if (signed !== undefined) this.expiry.set(signed.expiresMs)
     const about = host.about()
-    // The handshake has checked it. A restored room has two.
+    // The handshake has checked the requested id. A restored room has two ids.
     const { roomId = about.roomId } = this.entrant.requested
     this.send({
       type: 'welcome',
@@ -242,7 +242,7 @@ export class GuestSession implements Inside, Session {
       this.endIfDrained()
     }
     this.cancelDeadline = host.clock.after(leavingMs, leave)
-    // Its own write may have changed it, and the commits before that one are still its due.
+    // The user's own write may have changed its access. The commits before it must still be sent.
     void requests.drained().then(() => host.clock.after(0, leave))
   }
 

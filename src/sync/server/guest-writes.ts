@@ -61,7 +61,7 @@ import { claimsOf, type Turn, type WriteTurns } from './write-turns.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
-  /** Below `db`. */
+  /** The core under `db`. */
   readonly core: Pick<Data, 'timeline' | 'getMany'>
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
   readonly rules: Pick<Rules, 'access'>
@@ -84,12 +84,12 @@ export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
 }
 
 export interface Writer extends Author {
-  /** Default: one of its own. */
+  /** The order that the writes join. Default: a new one for this writer. */
   readonly order?: WriteOrder | undefined
   /** The version of the protocol. Guests before version 2 are told no results. */
   readonly protocol?: number
   readonly rights: Pick<RightsWatch, 'in' | 'reach' | 'during' | 'latest' | 'inputsAt'>
-  /** Milliseconds of the event loop that it has left. */
+  /** The event-loop time that the writer has left, in milliseconds. */
   readonly busy: Budget
 }
 
@@ -112,12 +112,12 @@ interface Attempt {
 /** What the attempts of a write share. */
 interface Contest {
   readonly lost: LostConflicts
-  /** From its first commit on. */
+  /** The write's turn, held from its first attempt to commit. */
   turn: Turn | undefined
 }
 
 interface Called {
-  /** Encoded. */
+  /** The encoded result of the call. */
   readonly result: Uint8Array
   readonly inserted?: Inserted | undefined
   readonly scanned?: Uint8Array | undefined
@@ -125,12 +125,10 @@ interface Called {
 
 /** A group takes no further write after this time, and waits no longer than `nestedMs` for one. */
 const groupLimits = { writes: 128, ms: 50, nestedMs: 2_000 } as const
-/**
- * After a nested run in vain, this many writes commit alone: they are probably of the same kind.
- */
+/** After a failed nested run, this many writes commit alone: they are probably of the same kind. */
 const aloneAfterMiss = 8
 const writeMs = 10_000
-/** A write that keeps losing ends so much earlier, while its caller still waits for the reason. */
+/** A write that keeps conflicting gives up this much earlier, so its caller gets the reason. */
 const answerMs = 1_500
 /** The next attempt takes a new state and new locks. */
 const repeated: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFLICT', 'SNAPSHOT_TOO_OLD', 'DEADLOCK'])
@@ -147,7 +145,7 @@ export class GuestWrites {
   private readonly order: WriteOrder
   private readonly additions = new GuestAdditions()
   private aloneLeft = 0
-  /** Those that the page declares. */
+  /** The encoded fields that the page declares. */
   private fields: Uint8Array | undefined
 
   constructor(host: WritesHost, writer: Writer) {
@@ -194,7 +192,7 @@ export class GuestWrites {
       const ledger = await this.ledgerOf(tx, write)
       // A stranger without any allowed write must not cause rows.
       if (ledger.tab === undefined) {
-        // K32: its page would write again, and nothing keeps the first attempt from committing.
+        // K32: the page would write again, and nothing keeps the first attempt from committing.
         if (isIntent(write.request) && refusal.type === 'error' && refusal.code === 'CONFLICT') throw undecided()
         return refusal
       }
@@ -264,7 +262,7 @@ export class GuestWrites {
         // After an unknown outcome, the next attempt finds out.
         const isRepeated = isHarmonyError(error) && (error.maybeCommitted ? leavesTrace : repeated.has(error.code))
         if (!isRepeated || retries >= attemptsMax || neededMs >= endMs) {
-          // If it could not, the guest must not take the write for undone.
+          // If the outcome is still unknown, the guest must not be told that the write failed.
           const isUndecided = isHarmonyError(error) || (error instanceof ForGuest && error.error.retryable)
           if (!first.mayBeCommitted && isHarmonyError(error, 'CONFLICT'))
             throw new ForGuest(contest.lost.error('others keep changing what the host reads for it'))
@@ -297,7 +295,7 @@ export class GuestWrites {
 
   private async ledgerOf(tx: CoreTransaction, write: PendingWrite): Promise<WriteLedger> {
     const ledger = await WriteLedger.read(tx, this.host, this.writer, write)
-    // Its conditions mean nothing in the room that the peer has joined. The guest comes back there.
+    // The write's conditions mean nothing in the room that the peer has joined since.
     if (this.host.core.timeline?.() !== this.timeline) throw new ForGuest(restoring())
     return ledger
   }
@@ -335,7 +333,7 @@ export class GuestWrites {
     })
     endTurn(contest)
     const version = parseVersion(committed.version) ?? 0
-    // Its live results are to show what it may read after its own write. That stands in any case.
+    // Live results must reflect the rights after this write. It is committed even if this fails.
     await this.writer.rights.reach(version).catch(() => {})
     const sum = request.type === 'write' && others.length === 0 ? sumOfWrite(tx, request) : undefined
     return [own, ...others].map(one => (one.type === 'written' ? { ...one, version, result: sum ?? one.result } : one))
@@ -492,8 +490,7 @@ export class GuestWrites {
       () => undefined,
       (error: unknown) => ({ error }),
     )
-    // This may be about documents that are forbidden to the guest, and a refusal would tell of
-    // them.
+    // Rows were renumbered, so a refusal might reveal documents that the guest may not read.
     if (documents.numbering !== numbering) throw new ForGuest(restoring())
     if (refusal !== undefined) throw refusal.error
   }

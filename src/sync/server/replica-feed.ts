@@ -57,9 +57,9 @@ export class ReplicaFeed {
   private readonly deviceRow: Uint8Array
   private readonly sealed: SealedRows | undefined
   private readonly compact: CompactAnswers | undefined
-  /** In the order of the keys. */
+  /** The ranges that are sent, in key order. */
   private readonly ranges: readonly ByteRange[]
-  /** It has delivered the commits up to `at`. */
+  /** The watch has delivered the commits up to `at`. */
   private watch: { readonly cursor: Cursor; at: number } | undefined
   /** `waiting` and `urgent`: a request is under way, which may or may not wait for a commit. */
   private state: 'idle' | 'waiting' | 'urgent' | 'over' = 'idle'
@@ -69,7 +69,7 @@ export class ReplicaFeed {
    * Resolves after the last request, with the version at which `moreChanges` goes on, if it may.
    */
   private tail = Promise.resolve<number | undefined>(undefined)
-  /** Counts the other requests. Each ends those before it. */
+  /** Counts the requests other than `moreChanges`. Each supersedes the requests before it. */
   private starts = 0
   private rowsAtOnce: number = rowsAtOnce.first
   private onDrained: () => void = () => {}
@@ -282,7 +282,7 @@ export class ReplicaFeed {
     }
   }
 
-  /** If that is decided, the connection ends soon. The next admission tells what the user is. */
+  /** If the access is decided, the connection ends soon. The next admission tells the new one. */
   private noMember(): ForGuest {
     const { access } = this.rights.current
     if (access !== undefined && access !== 'member') this.onDrained()

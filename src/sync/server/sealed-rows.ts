@@ -50,7 +50,7 @@ import {
 
 interface DraftReceipt extends Receipt {
   readonly draft: readonly [visitor: string, run: string, serial: number]
-  /** Of its outbox, with this draft. A host of 0.4 records none. */
+  /** The watermark of the outbox, including this draft. A host of 0.4 records none. */
   readonly watermark?: Watermark
 }
 
@@ -112,7 +112,7 @@ export class SealedRows {
     tx.defaults.timerKey = timerKeys(key)
   }
 
-  /** Total. */
+  /** Decrypts a sealed row. Never throws. */
   private open(sealed: Uint8Array) {
     try {
       const reader = new ByteReader(this.cipher(sealed.subarray(0, nonceBytes)).decrypt(sealed.subarray(nonceBytes)))
@@ -122,7 +122,7 @@ export class SealedRows {
     }
   }
 
-  /** Empty if it is unknown. */
+  /** The id of the epoch of this version, or empty if it is unknown. */
   private epochIdAt(at: number): string {
     return epochAt(this.core.epochs?.() ?? [], at)?.id ?? ''
   }
@@ -136,7 +136,7 @@ export class SealedRows {
   }
 }
 
-/** The draft then neither runs again, nor does its page preview it over its own effect. */
+/** Marks a draft as merged, so that it does not run again, and its page stops previewing it. */
 async function markAsMerged(
   tx: CoreTransaction,
   [visitor, run, serial]: DraftReceipt['draft'],

@@ -85,7 +85,7 @@ export class ServerHandshake {
   private readonly onLeft: () => void
   private readonly cancelDeadline: () => void
   private readonly endConnect: EndRequest
-  /** Both become those of the user when it is inside. */
+  /** The tenant and the account become the user's once the guest is in its room. */
   private tenant: Tenant
   private memory: MemoryAccount
   private state: State = { type: 'hello' }
@@ -130,7 +130,7 @@ export class ServerHandshake {
       try {
         work()
       } catch (error) {
-        // A bug costs one guest its connection, not the host its life.
+        // A bug ends this guest's connection instead of crashing the host.
         this.gateway.report(error)
         this.end()
       }

@@ -51,13 +51,13 @@ export interface SessionHost
   readonly clock: Data['clock']
   readonly watches: SharedWatches
   readonly queue: Lane
-  /** What its guests are told of the room. */
+  /** What guests are told about the room. */
   readonly about: () => About
-  /** Another one for each room of a gateway, and for each time that it wakes. */
+  /** Unique for each room of a gateway, and for each time that the room wakes. */
   readonly roomNumber: number
   readonly registration?: Registration | undefined
   readonly quotas: Quotas
-  /** In the place of those of guests. */
+  /** The limits and quotas that apply to members instead. */
   readonly members: Pick<SessionHost, 'limits' | 'quotas'>
   /** Blocked guests whose rows may not refuse their tokens yet. */
   readonly blockedTokens: Set<Admitted>
@@ -70,7 +70,7 @@ export interface Session {
   readonly isLeaving: boolean
   readonly admitted: Admitted
   readonly transport: Pick<SessionTransport, 'timeouts' | 'isCongested'>
-  /** @param answer Called when it is sent. */
+  /** @param answer Called when the answer is sent. */
   answer(number: number, answer: () => Answer, hasData: boolean): void
   /**
    * Gives the connection this token, or ends it if the new claims give other rights. @throws
@@ -99,7 +99,7 @@ const lookupsMax = 10_000
 const ofReads: readonly Answer['type'][] = ['entries', 'page', 'pages']
 const withData = new Set<Answer['type']>([...ofReads, 'commits', 'rows', 'changes', 'compact', 'fetched', 'presence'])
 const renewals = { burst: 5, perSecond: 2 } as const
-/** Requests that wait for the next commit have no duration that tells anything. */
+/** Requests that wait for the next commit are not counted: their duration means nothing. */
 const countedKinds: Partial<Record<GuestRequest['type'], RequestKind>> = {
   get: 'read',
   page: 'read',
@@ -132,7 +132,7 @@ type Executed = GuestRequest & {
 }
 
 export class SessionRequests {
-  /** With the limits of this user. */
+  /** The room's host, with the limits of this user. */
   readonly host: SessionHost
   readonly access: 'member' | 'guest'
   readonly quota: Quota
@@ -371,7 +371,7 @@ export class SessionRequests {
 
   private onPresence({ number, key, request }: GuestRequest & { readonly type: 'presence' }): void {
     const { host, access, entrant } = this
-    // Its access has changed, and its next connection gets an answer.
+    // The user's access has changed. Its next connection gets the answer.
     if (this.session.isLeaving) return
     const turn = () => turnOfReadRule(host, this.quota.busy)
     if (this.presenceSession === undefined) this.flood = this.floodBudget(presenceRequestsPerSecond)
@@ -495,7 +495,7 @@ export class SessionRequests {
         this.answer(number, result)
       })
       .catch(error => {
-        // A bug costs one guest its connection, not the host its life.
+        // A bug ends this guest's connection instead of crashing the host.
         this.host.report(error)
         this.end()
       })

@@ -18,10 +18,10 @@ import { bytesOf } from '../../database/transaction/own-writes.ts'
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 
 const startMs = 5_000
-/** Guests ask much more often, unless they have received too much. */
+/** How long a feed keeps commits. Guests ask much more often, unless they are throttled. */
 const keptMs = 10_000
 const keptBytesMax = 1024 * 1024
-/** By all feeds. Each guest can cause many, with ranges that differ a little. */
+/** The limit for all feeds together. A guest can cause many, with slightly different ranges. */
 const allKeptBytesMax = 64 * 1024 * 1024
 /** What the objects of a commit take on the heap. */
 const pieceObjectBytes = 512
@@ -37,7 +37,7 @@ interface Packed {
   /** Places in the feed. */
   readonly from: number
   readonly to: number
-  /** What the guest had before, and what it has now. */
+  /** The guest's version before and after these commits. */
   readonly at: number
   readonly version: number
   readonly bytes: Uint8Array
@@ -93,7 +93,7 @@ class Feed {
   /** What the last guest has received: most others are at the same place. */
   packed: Packed | undefined
   private readonly core: Data
-  /** Its share of what all feeds may keep. */
+  /** This feed's share of `allKeptBytesMax`. */
   private readonly bytesMax: () => number
   private readonly budget: CommitBudget | undefined
   private readonly onEnd: () => void
@@ -144,7 +144,7 @@ class Feed {
     return this.pieces.slice(number - this.first)
   }
 
-  /** Resolves when everything is here that was applied before the call. */
+  /** Resolves when the feed has every commit that was applied before the call. */
   sync(): Promise<void> {
     if (this.why !== undefined) return Promise.resolve()
     return new Promise(resolve => {
@@ -235,7 +235,7 @@ export class SharedWatch {
   private place = 0
   /** The guest has everything up to this version. */
   private at = 0
-  /** A watch of its own, while the feed has no longer what comes next. */
+  /** The guest's own watch, used while the feed has already dropped the next commits. */
   private own: Cursor | undefined
   private isProgressRequested = false
   private isOver = false
@@ -342,7 +342,7 @@ export class SharedWatch {
     return found
   }
 
-  /** Returns some of what the feed has dropped. Without any, the guest is in the feed again. */
+  /** Returns commits that the feed has dropped. If none are left, the guest rejoins the feed. */
   private async catchUp(): Promise<readonly CoreBatch[]> {
     const { core, feed } = this
     if (this.own === undefined) {

@@ -140,7 +140,7 @@ function outcomeOf(answer: Answer): CallOutcome {
 export const digestOf = (kind: string, text: string): string =>
   hexEncode(sha256(encodeText(`harmonydb visitor of a single call, by its ${kind}: ${text}`)), 0, 16)
 
-/** What the check throws is about the caller's own input. */
+/** Runs a check whose errors concern only the caller's input, and so may be shown to it. */
 function told<T>(check: () => T): T {
   try {
     return check()

@@ -20,8 +20,8 @@ import type { OutcomeSpan, VisitorTab } from './guest-rows.ts'
 export type WriteAnswer = Answer & { readonly type: 'written' | 'error' }
 
 /**
- * The answer is encoded as on the wire, with 0 for its number and its version. What it has inserted
- * stands beside it, where a host of 0.5 does not look.
+ * The answer is encoded as on the wire, with 0 for its number and its version. What the write has
+ * inserted is stored beside the answer, where a host of 0.5 does not look.
  */
 export type StoredOutcome = readonly [serial: number, answer: Uint8Array, inserted?: readonly number[]]
 

@@ -45,14 +45,14 @@ import {
 
 export interface PendingWrite {
   readonly request: WriteRequest | CallRequest
-  /** Undefined unless it is pipelined. */
+  /** Undefined unless the write is pipelined. */
   readonly sequence?: Sequence
   /** A commit with this write has ended with an unknown outcome. */
   mayBeCommitted: boolean
 }
 
 interface Executed {
-  /** Encoded. */
+  /** The encoded result of the write. */
   readonly result: Uint8Array
   readonly inserted?: Inserted | undefined
   readonly changedBytes: number
@@ -61,7 +61,7 @@ interface Executed {
 /** What a client of pipelined writes may still ask for. */
 export interface Unacknowledged {
   readonly acknowledged: number
-  /** Of direct writes. The commit that moves the watermark past them stores them. */
+  /** Refusals of direct writes, stored by the commit that moves the watermark past them. */
   readonly refusals: readonly StoredOutcome[]
 }
 
@@ -76,7 +76,7 @@ export interface Author extends Admitted {
   readonly who: Who
   readonly visitor: string
   readonly run: string
-  /** As `Entrant.account`. Such a writer leaves no mark. */
+  /** As `Entrant.account`. Such a writer has no watermark. */
   readonly account?: string | undefined
 }
 
@@ -101,10 +101,10 @@ export class WriteLedger {
   private readonly day: number
   private readonly bytesBefore: number
   private readonly outcomes: StoredOutcome[] = []
-  /** The serials of the drafts among them. */
+  /** The serials of the drafts in this commit. */
   private readonly drafts: number[] = []
   private bytes = 0
-  /** Of the last write that takes effect with this commit. */
+  /** The serial of the last write that takes effect with this commit. */
   private serial: number | undefined
 
   static async read(tx: CoreTransaction, host: LedgerHost, author: Author, { request }: PendingWrite) {
@@ -152,7 +152,7 @@ export class WriteLedger {
     return use?.at ? { type: 'written', version: use.at } : undefined
   }
 
-  /** For an unacknowledged draft of this outbox, which may be part of this commit. */
+  /** What an unacknowledged draft of this outbox has inserted. It may be part of this commit. */
   async insertedBy(serial: number): Promise<Inserted | undefined> {
     const own = this.outcomes.find(([one]) => one === serial)
     if (own !== undefined) return own[2]
@@ -288,7 +288,7 @@ function usedUp({ bytesPerDay }: GuestLimits): ForGuest {
   return limited('bytesPerDay', message, 'retry after midnight UTC')
 }
 
-/** It would not fit on any other day either, and drafts behind it would wait for ever. */
+/** A write larger than the daily quota is refused for good, or later drafts would wait forever. */
 const tooLarge = ({ bytesPerDay }: GuestLimits): ForGuest =>
   overSize('bytesPerDay', `a guest writes at most ${bytesPerDay} bytes a day (limit bytesPerDay)`)
 

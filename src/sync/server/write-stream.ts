@@ -30,8 +30,8 @@ export interface StreamHost {
   waitMs(): number
   /**
    * Counts the write, or returns the limit that it exceeds.
-   * @param isPaced It has waited for its turn, so it may overdraw what another writer has just
-   * used.
+   * @param isPaced The write has waited for its turn, so it may overdraw what another has just
+   *   used.
    */
   overload(request: PendingWrite['request'], isPaced: boolean): ForGuest | undefined
   /** Takes back a count of `overload`. The request still counts. */
@@ -44,7 +44,7 @@ export interface StreamHost {
 interface Queued extends PendingWrite {
   readonly sequence: Sequence
   readonly bytes: number
-  /** It waits for no turn that comes later. */
+  /** The write does not wait for a turn that comes after this time. */
   readonly deadlineMs: number
 }
 
@@ -74,7 +74,7 @@ export class WriteStream implements Backlog {
     return this.state === 'idle'
   }
 
-  /** @param bytes Of its message. */
+  /** @param bytes The size of the write's message. */
   add(request: PendingWrite['request'], sequence: Sequence, bytes: number): void {
     const { host, queue } = this
     if (queue.length >= 2 * host.window.writes || this.bytes > 2 * host.window.bytes) return host.end()
@@ -124,7 +124,7 @@ export class WriteStream implements Backlog {
     this.counted.add(write)
   }
 
-  /** How long until its turn. Undefined: it may not wait that long. */
+  /** How long until the write's turn. Undefined if the write may not wait that long. */
   private pacingMs(write: Queued): number | undefined {
     if (this.counted.has(write)) return 0
     const waitMs = this.host.waitMs()

@@ -16,14 +16,14 @@ import { isRow } from '../protocol/rows.ts'
 
 const turnMsMax = 1_000
 
-/** By the text of a key, or of a collection's prefix: whether no other write may share it. */
+/** Maps the text of a key, or of a collection's prefix, to whether the claim is exclusive. */
 type Claims = ReadonlyMap<string, boolean>
 
 export interface Turn {
   readonly claims: Claims
-  /** Resolves when it begins. Undefined: it has begun at once. */
+  /** Resolves when the turn begins. Undefined if it began at once. */
   readonly due: Promise<unknown> | undefined
-  /** Resolves when it has ended, or has lasted too long. */
+  /** Resolves when the turn has ended, or has lasted too long. */
   passed(): Promise<unknown>
   end(): void
 }
@@ -51,7 +51,7 @@ export class WriteTurns {
     this.clock = clock
   }
 
-  /** Its turn begins after all earlier ones that it excludes, so no two wait for each other. */
+  /** The new turn begins after all earlier ones that it conflicts with, so turns never deadlock. */
   take(claims: Claims): Turn {
     const { lines, clock } = this
     const before = new Set<Turn>()
