@@ -79,7 +79,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     return this.space.noticed(this.definition.name, unlessAborted(reading, signal, false))
   }
 
-  /** @throws VALIDATION for a query that is none, and as `Database.scan`. */
+  /** @throws VALIDATION for an invalid query, and as `Database.scan`. */
   async find(given?: GivenQuery, options?: ReadOptions): Promise<Fields[]> {
     const query = copyOfQuery(given)
     return this.query<Fields[]>(
@@ -187,7 +187,7 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
     return space.noticed(definition.name, new QueryCall(space, definition, write, options).run())
   }
 
-  /** @throws VALIDATION, INVALID_KEY, TOO_LARGE for a query that is none. */
+  /** @throws VALIDATION, INVALID_KEY, TOO_LARGE for an invalid query. */
   live(query?: GivenQuery): Live<readonly Fields[]> {
     return this.liveDocuments('list', query) as Live<readonly Fields[]>
   }
@@ -294,8 +294,8 @@ export class DocumentCollection implements Collection<Fields, Fields, unknown, G
         const one = { source: state, options, lock, catalogs, isOne: true, counts: true, readsAhead: !isGuest }
         return await read({ ...one, remembered: this.space.misfits?.at(state.version) })
       } catch (error) {
-        // It ends with the tab that holds the database, or with a guest's connection. The caller
-        // has asked for no snapshot, so any other state will do.
+        // A snapshot ends with the tab that holds the database, or with a guest's connection. The
+        // caller has asked for no snapshot, so any other state will do.
         if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || left === 0 || timeoutClock(core.clock).now() >= untilMs)
           throw error
       } finally {

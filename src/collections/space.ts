@@ -1,4 +1,4 @@
-/** What the collections in the data of one space share: the catalog, and the way of a write. */
+/** What the collections in the data of one space share: the catalog, and the write path. */
 
 import type { DatabaseEvent } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
@@ -142,7 +142,7 @@ export class CollectionSpace {
 
   /** A transaction has read this catalog. An app may do all its work in transactions. */
   learn(known: KnownCatalog | undefined): void {
-    // It has created collections, whose documents need no survey.
+    // The transaction has created collections, whose documents need no survey.
     if (known?.at === 0 && this.catalogs.newest === undefined) this.survey.notice({ ...known, catalog: emptyCatalog })
     if (known === undefined || known.at <= (this.catalogs.newest?.at ?? 0)) return
     this.catalogs.newest = known
@@ -186,7 +186,7 @@ export class CollectionSpace {
     return isForHost ? queryIntentOf(definition, write) : undefined
   }
 
-  /** The way of one write, within its time. */
+  /** Returns the target through which one write is sent, within its time limit. */
   writing(
     { idempotencyKey, timeoutMs, allowsForSize = false }: Writing,
     inner: readonly (InnerCall | undefined)[] = [],
@@ -205,7 +205,7 @@ export class CollectionSpace {
       // The host computes the entries itself, and a long text has thousands.
       const ops = this.isGuest ? all.slice(0, entriesFrom) : all
       if (level > 1) await this.requireLevel(level, leftMs())
-      // The level belongs to the history, too.
+      // The format level depends on the history too, so the write is bound to the timeline.
       const bound = (level > 1 || hasFound({ checks, ranges })) && timeline !== '' ? timeline : undefined
       try {
         if (allowsForSize) untilMs = Math.max(untilMs, beganMs + timeoutMs + transferMs(ops))
@@ -216,8 +216,8 @@ export class CollectionSpace {
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw lost.explaining(error)
         const isLate = lost.add(timeoutClock(core.clock).now()) >= untilMs
-        // A retryable one names a prepared transaction. One that has read the catalog keeps others
-        // from creating a collection.
+        // A retryable conflict is with a prepared transaction. If that has read the catalog, nobody
+        // else can create a collection.
         if (error.retryable && (isLate || !creates)) throw error
         if (error.retryable)
           await new Promise<void>(resolve => void core.clock.after(Math.min(heldPauseMs, leftMs()), resolve))
@@ -226,7 +226,7 @@ export class CollectionSpace {
       }
     }
     const intend = async (intent: Intent): Promise<Intended | undefined> => {
-      // A Blob takes the way of all values.
+      // An intent with an unread Blob cannot be encoded, and goes as an ordinary write.
       const value = encoded(intent)
       if (value === undefined) return undefined
       if (allowsForSize) untilMs += transferMs([{ type: 'put', key: new Uint8Array(), value }])

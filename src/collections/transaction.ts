@@ -157,7 +157,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
     return this.read(options, state => getIn(state, this.definition, encoded, includes))
   }
 
-  /** @throws VALIDATION for a query that is none, and as `Transaction.scan`. */
+  /** @throws VALIDATION for an invalid query, and as `Transaction.scan`. */
   async find(given?: GivenQuery, options?: Options): Promise<Fields[]> {
     const query = copyOfQuery(given)
     return this.query(findIn, query, options)
@@ -324,7 +324,7 @@ class DocumentsInTransaction implements TransactionCollection<Fields, Fields, un
         made => {
           waiting.edit = made
         },
-        // Its turn comes later, and reports the error.
+        // The error is reported later, when it is this write's turn.
         () => {},
       )
     return queue.add(waiting) as Promise<T>
@@ -366,14 +366,14 @@ function targetOf(
 ): WriteTarget {
   /** Index entries that the transaction has written, as they were before. */
   const before = new KeyMap<Uint8Array | null>()
-  /** Entries that it has added since. Only a deletion can undo that, so they wait for one. */
+  /** Entries added since. They move to `before` only at a deletion, which alone can undo them. */
   let added: Uint8Array[] = []
   const remember = (entry: Uint8Array, owner: Uint8Array | null): void => {
-    // The first change of an entry tells what there was: it adds only absent ones, and deletes only
-    // present ones.
+    // The first change of an entry tells its former state, because a write adds only absent
+    // entries, and deletes only present ones.
     if (before.get(entry) === undefined) before.set(entry, owner)
   }
-  /** Notes the entries of the last write. That waits for the next one, which may never come. */
+  /** Notes the entries of the last write. It is put off until the next write, if there is one. */
   let noteLast: (() => void) | undefined
   const keep = (planned: PlannedWrite): string => {
     noteLast?.()

@@ -23,12 +23,12 @@ export class Drafts implements Live<readonly Draft[]> {
   readonly mutate: Readonly<Record<string, (args?: unknown) => Draft>>
   readonly draft: object
   readonly error = undefined
-  /** The first `ready`, which hooks keep. */
+  /** The first `ready` promise. Hooks hold on to it. */
   readonly arrival: Promise<readonly Draft[]>
   private readonly options: DraftsOptions
   private readonly driver: DraftDriver
   private readonly listeners = new Set<() => void>()
-  /** Undefined if it may have changed. It is `former` again if it has not. */
+  /** Undefined if the list may have changed. If it has not, `former` is reused. */
   private list: readonly Draft[] | undefined
   private former: readonly Draft[] = []
   private promised: { readonly list: readonly Draft[]; readonly ready: Promise<readonly Draft[]> } | undefined
@@ -86,7 +86,7 @@ export class Drafts implements Live<readonly Draft[]> {
     return this.list
   }
 
-  /** A function of its own, because stores are passed on without their object. */
+  /** A bound function, because a store's `subscribe` is passed around without its object. */
   readonly subscribe = (listener: (drafts: readonly Draft[]) => void): (() => void) => {
     if (typeof listener !== 'function') throw invalid(`subscribe takes a function, not ${shown(listener)}`)
     let last = this.current

@@ -47,13 +47,13 @@ import { type AnyMutator, Sender, type SenderOptions } from './send/sender.ts'
 export interface DraftsOptions {
   readonly db: Pick<Database, 'transaction' | 'live'>
   readonly core: Backend
-  /** The database closes it. */
+  /** The database closes this outbox. */
   readonly outbox: Outbox
   readonly mutators: Readonly<Record<string, AnyMutator>>
   readonly collections: LayersAbove['collections']
   readonly random: Random
   readonly elsewhere?: DraftsElsewhere | undefined
-  /** The database closes them. */
+  /** Drafts for deleted rooms of the same name. The database closes their outboxes. */
   readonly former?: FormerDrafts | undefined
   /** The room for which the database was opened. */
   readonly room?: string | undefined
@@ -67,11 +67,11 @@ export interface DraftsOptions {
 const shownMs = 3_000
 /** `close` gives up sending if no draft is decided in this time. */
 const closingMs = 2_000
-/** It does not grow, because a veto is lost if the page ends before it is stored. */
+/** The retry delay is fixed, because a veto is lost if the page ends before it is stored. */
 const retryMs = 1_000
-/** A busy tab has told the others what it has stored after this time. */
+/** How long to wait for a busy tab to announce what it has stored. */
 const newsMs = 5_000
-/** D31 */
+/** How long the tab that called a mutator has the sole right to run it (D31). */
 const authorMs = 3_000
 
 export class DraftDriver implements SentDrafts {
@@ -80,7 +80,7 @@ export class DraftDriver implements SentDrafts {
   readonly creators: Creators
   screen: Screen | undefined
   private readonly options: DraftsOptions
-  /** The list of drafts may have changed, or whether they can be sent. */
+  /** Called when the list of drafts, or whether they can be sent, may have changed. */
   private readonly onChange: () => void
   private readonly newSerials: NewSerials
   private readonly holdups: Holdups
@@ -443,7 +443,7 @@ export class DraftDriver implements SentDrafts {
         this.dispatch({ type: 'not stored', draft, refusal: { reason, cause } })
       },
     )
-    // Its argument may be an id that an earlier draft has drawn.
+    // The draft's argument may be an id that an earlier draft has drawn.
     draft.onAdding(Promise.all([adding, this.saved]).then(() => {}))
   }
 
@@ -480,8 +480,8 @@ export class DraftDriver implements SentDrafts {
   }
 
   private onRefused(call: Call, refusal: Refusal, events: DatabaseEvent[]): void {
-    // Until then, an edit of its id means the drafted document (D24). An app that answers the
-    // refusal with an edit means the other one.
+    // While the refused draft is on the screen, an edit of its id means the drafted document (D24).
+    // An app that answers the refusal with an edit means the other one.
     const gone = (refusal.code ?? codeOf(refusal.cause)) === 'EXISTS' ? this.screen?.untilGone(call) : undefined
     const shown = gone && endsWithin(this.options.core.clock, shownMs, gone)
     call.refuse(refusal, shown)
@@ -510,14 +510,14 @@ export class DraftDriver implements SentDrafts {
     this.dispatch({ type: 'traced', drafts, found })
   }
 
-  /** Until that succeeds, the sender refuses these drafts when it is their turn. */
+  /** Until the vetoes are stored, the sender refuses these drafts when it is their turn. */
   private storeVetoes(drafts: readonly Call[]): void {
     const store = async (): Promise<void> => {
       const attempted = await this.options.outbox.attempted()
       const unsent = drafts.filter(call => !call.isDecided && serialOf(call) > attempted)
       await this.refuseAll(unsent.map(({ stored, veto }) => ({ draft: stored!, outcome: veto!.refusal })))
     }
-    // No tab sends those of another user, and the page may be gone before it gets the outbox lock.
+    // No tab sends another user's drafts, and the page may be gone before it gets the outbox lock.
     const isOtherUser = drafts.every(({ veto }) => codeOf(veto!.refusal.cause) === 'UNAUTHORIZED')
     const storing = (isOtherUser ? store() : this.sender.between(store)).then(
       () => this.dispatch({ type: 'veto stored', drafts }),
@@ -547,7 +547,7 @@ export class DraftDriver implements SentDrafts {
       .catch(() => this.dispatch({ type: 'opening failed', name }))
   }
 
-  /** Never rejects. If they cannot be stored, they hold until this database is closed. */
+  /** Never rejects. Defaults that cannot be stored stay in use until this database is closed. */
   private saveDefaults(call: Call): Promise<void> {
     const { era } = call.defaults
     const saving = call.added

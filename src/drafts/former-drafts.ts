@@ -12,7 +12,7 @@ import { hiddenName, type Outbox } from './outbox/outbox.ts'
 const deleted = 'the room for which this was made has been deleted'
 
 export class FormerDrafts {
-  /** A draft was dismissed, here or in another tab. */
+  /** Called when a draft was dismissed, here or in another tab. */
   onChange = (): void => {}
   private readonly outboxes: Outbox[] = []
   private readonly listed = new Map<string, Draft>()
@@ -31,7 +31,7 @@ export class FormerDrafts {
     const attempted = await outbox.attempted()
     const drafts = await outbox.drafts()
     for (const stored of drafts) {
-      // A tab that has its key lists it.
+      // An encrypted draft is listed only by a tab that has its key.
       if (stored.mutator === hiddenName) continue
       const isNew = stored.reason === undefined
       const reason = stored.reason ?? (stored.serial <= attempted ? `${deleted}; it may have been done there` : deleted)

@@ -40,7 +40,7 @@ export class OtherTabs {
     const found = await outbox.drafts()
     for (const draft of found) driver.find(draft, 'heard')
     const ids = new Set(found.map(({ id }) => id))
-    // The watermark passes these too, once a later draft is committed.
+    // Without this, dropped drafts would look committed once the watermark passes them.
     for (const id of (await outbox.dropped?.()) ?? []) driver.dispatch({ type: 'dropped', id })
     driver.dispatch({ type: 'missed', drafts: known.filter(({ id }) => !ids.has(id)) })
     driver.sender.wake()

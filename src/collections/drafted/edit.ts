@@ -115,12 +115,12 @@ function* withNames(definition: Definition, draft: NamedDraft, current: Fields):
   const tagged = merged(current, fields)
   const author = namesFor(recorded, tagged)
   const isKnown = author([])?.has(definition.key) === true
-  // The usual case: both schemas declare the same, so the draft is a direct call.
+  // The usual case: both schemas declare the same, so the draft runs like a direct call.
   if (isKnown && isSame(recorded, ownNames))
     return withoutLeft(definition, left, current, (yield* awaited(editOf(fields, { doubtOf }).decide(current)))!)
   isExact &&= isKnown
   const own = namesFor(ownNames, tagged)
-  // A blind author could not learn all its names, so this schema is asked in the same way.
+  // An author that had not seen the document knew only some names, so probe this schema alike.
   const newer =
     isBlind && !isExact
       ? namesFor(

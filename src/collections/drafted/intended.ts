@@ -11,7 +11,7 @@ import { type Intent, type Step, termsOf } from '../write/intent.ts'
 import { draftedArgument, replacingArgument } from './argument.ts'
 import { RecentDocuments } from './recent-documents.ts'
 
-/** Undefined if only the page can run the edit, or if its run will tell what is wrong with it. */
+/** Undefined if only the page can run the edit, or if it is invalid, which its run will report. */
 export function stepOf(definition: Definition, { id: encoded, kind, change, likely }: Edit): Step | undefined {
   const { recent = new RecentDocuments() } = definition
   try {

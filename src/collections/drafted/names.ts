@@ -17,7 +17,7 @@ import { isPatch } from '../schema/operators.ts'
 import { resultAtOnce } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
-/** A value may contain itself. */
+/** Bounds the recursion, because a value may contain itself. */
 const depthMax = 16
 
 type Tags = readonly (readonly [place: Place, values: readonly unknown[]])[]
@@ -78,7 +78,10 @@ export function leftBy(
   return names.length === 0 ? inner : [[place, tag!, names], ...inner]
 }
 
-/** An older schema would keep those fields as unknown ones. A guest may send anything as `left`. */
+/**
+ * Removes the fields of the variant that a change has left, which an older schema would keep as
+ * unknown ones. A guest may send anything as `left`.
+ */
 export function withoutLeft(definition: Definition, left: unknown, stored: Fields, document: Fields): Fields {
   try {
     return ((left ?? []) as Left[])
@@ -147,7 +150,7 @@ export function namesOfDraft(
   const input = { ...fields, [key]: Symbol() }
   let names = declaredNames(definition, input, documents)
   if (write === 'put') return names
-  // A union looks no further without its tag.
+  // A union schema reads no further fields if its tag is missing.
   if (!namesIn(names)([])?.has(key)) names = declaredNames(definition, { ...stored(), ...input }, documents)
   // ArkType does not look into a list that is too short, as the operands of `arrayUnion` may be.
   if (fieldsOf(definition).passesUndeclared && Object.values(given).some(isOperator))

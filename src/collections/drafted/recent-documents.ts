@@ -15,13 +15,13 @@ const entryBytes = 256
 
 interface Entry {
   readonly bytes: number
-  /** It stays even if it is no base, because it completes a change for the schema. */
+  /** The last document seen. Even if it is no base, it completes a change for the schema. */
   readonly last: Uint8Array
-  /** The last committed one, and the last one since then that a preview may have written. */
+  /** The last committed document, and the last one since then that a preview may have written. */
   readonly commit: Uint8Array | undefined
   readonly screen: Uint8Array | undefined
   base: Uint8Array | undefined
-  /** The last one that does not owe its existence to an uncommitted draft. */
+  /** The last document that does not owe its existence to an uncommitted draft. */
   existing: Uint8Array | undefined
 }
 
@@ -32,7 +32,7 @@ export class RecentDocuments {
   private bytes = 0
   private previews: Previews | undefined
 
-  /** Until then nothing is kept, so that a database without drafts pays nothing. */
+  /** Nothing is kept before this call, so that a database without drafts pays nothing. */
   start(previews: Previews): void {
     this.previews = previews
   }
@@ -74,7 +74,7 @@ export class RecentDocuments {
     entry.base = entry.existing
   }
 
-  /** The page has deleted it, or has found it absent. It stays a base, for an undo. */
+  /** The page has deleted the document, or found it absent. It stays a base, for an undo. */
   noteAbsent(collection: string, encodedId: Uint8Array): void {
     if (!this.isStarted) return
     const parts = decodeKey(encodedId)
@@ -87,7 +87,7 @@ export class RecentDocuments {
     return this.entryOf(name)?.existing !== undefined
   }
 
-  /** False also if it may have been dropped. */
+  /** Whether the page has never seen the document. False if its entry may have been evicted. */
   isUnseen(collection: string, id: unknown): boolean {
     return this.older === undefined && this.recall(collection, id) === undefined
   }

@@ -38,7 +38,7 @@ export function targetOf(
     // The page does not see what is read here.
     return isOld ? undefined : documentOf(stored, { ...definition, recent: undefined })
   }
-  // Now, before a preview shows the draft itself.
+  // Recall the document now, before a preview shows the draft itself.
   let shown = recent.recall(name, id)
   return {
     document: `${version} ${documentName(name, id)}`,
@@ -57,7 +57,7 @@ export function targetOf(
       try {
         recent.remember(name, id, () => encodeDocument(document, { name, version }), 'draft')
       } catch {
-        // It is too large, so the draft that leads to it is refused.
+        // The document is too large, so the draft that leads to it is refused.
       }
     },
     async madeOn(base, committed) {
@@ -97,8 +97,8 @@ export function targetOf(
 }
 
 /**
- * `after` runs no schema. So a base may have what that strips from earlier drafts: a mistyped name,
- * or the fields of a variant that they have left. Those of a newer schema stay.
+ * `after` runs no schema. So a base may have what the schema strips from earlier drafts: a mistyped
+ * name, or the fields of a variant that they have left. Those of a newer schema stay.
  */
 async function asStored(definition: Definition, base: Fields, committed: Fields = {}): Promise<Fields> {
   const strippedOf = async (one: Fields) => missingIn((await carriedOut(probed(definition, one))).made, one)

@@ -58,8 +58,8 @@ export interface StoredCollection {
   /** There may be documents of older versions. */
   readonly isMigrating: boolean
   /**
-   * Equal to `version`: a migration has passed all documents, and those that it has left keep no
-   * index from being used. Builds before 0.5 ignore this field, and keep it when they raise
+   * If equal to `version`, a migration has passed all documents, and indexes are usable even if it
+   * has left some unmigrated. Builds before 0.5 ignore this field, and keep it when they raise
    * `version`.
    */
   readonly rewrittenTo?: number
@@ -85,9 +85,9 @@ type Declared = Pick<StoredCollection, 'name' | 'key' | 'version'> & {
 }
 
 export interface Catalog {
-  /** As it was decoded. `encodeCatalog` chooses its own. */
+  /** The format in which the catalog was decoded. `encodeCatalog` chooses its own. */
   readonly format: 1 | 2
-  /** For the next collection, index or total. A number is never used again. */
+  /** The number for the next collection, index or total. A number is never used again. */
   readonly next: number
   readonly collections: readonly StoredCollection[]
 }
@@ -172,7 +172,7 @@ export const indexIn = ({ indexes }: StoredCollection, wanted: IndexKey): Stored
   indexes.find(index => index.empties !== undefined && isSameIndex(index, wanted)) ??
   indexes.find(index => isSameIndex(index, wanted))
 
-/** What earlier builds have made for themselves, because they do not recognize this index. */
+/** The copies of an index that earlier builds have made, because they do not recognize it. */
 export const copiesOf = ({ indexes }: StoredCollection, index: StoredIndex): readonly StoredIndex[] =>
   indexes.filter(other => other.number !== index.number && other.empties === undefined && isSameIndex(other, index))
 
@@ -180,7 +180,7 @@ export const copiesOf = ({ indexes }: StoredCollection, index: StoredIndex): rea
 export const isShared = (collection: StoredCollection, index: StoredIndex): boolean =>
   index.empties !== undefined && (index.sharedSince !== undefined || copiesOf(collection, index).length > 0)
 
-/** Each index once. */
+/** Removes duplicate indexes. */
 export const distinctIn = <I extends IndexKey>(indexes: readonly I[]): readonly I[] =>
   indexes.filter((one, i) => indexes.findIndex(other => isSameIndex(one, other)) === i)
 
@@ -256,7 +256,7 @@ export function withTotal(catalog: Catalog, name: string, given: DeclaredTotal &
 export const totalIn = ({ totals }: StoredCollection, wanted: DeclaredTotal): StoredTotal | undefined =>
   totals?.find(total => total.state !== 'failed' && isSameTotal(total, wanted))
 
-/** Whether its sums are those of the documents, as the newest schema has them. */
+/** Whether the total's sums are those of the documents, as the newest schema has them. */
 export const isComplete = ({ isMigrating }: StoredCollection, total: StoredTotal | undefined): boolean =>
   total?.state === 'ready' && !isMigrating
 

@@ -68,7 +68,7 @@ export class CatalogMemory {
     return known
   }
 
-  /** For one state, which may have another catalog than the newest. */
+  /** A copy for reading one state, which may have another catalog than the newest. */
   copy(): CatalogMemory {
     const copy = new CatalogMemory(this.newest, this.timeline, this.isFiltered)
     copy.last = this.last
@@ -129,7 +129,7 @@ interface WithCatalog {
   readonly known: KnownCatalog
   /** Undefined: there is no such collection. */
   readonly collection: StoredCollection | undefined
-  /** Its next entry is the first of `keysOf`. */
+  /** The reader's next entry is that of the first key of `keysOf`. */
   readonly reader: EntryReader
 }
 

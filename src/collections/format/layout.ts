@@ -40,7 +40,7 @@ export type Fields = Readonly<Record<string, unknown>>
 export const missing = Uint8Array.of(0x08)
 /** Whether this is the encoding of a missing value. */
 export const isMissing = (column: Uint8Array): boolean => column[0] === missing[0]
-/** Sorts after them. */
+/** Sorts after the tags of all values. */
 export const behindAll = Uint8Array.of(0xff)
 /** Sorts after a missing value, and not after any other. */
 export const behindMissing = Uint8Array.of(0x09)
@@ -71,7 +71,7 @@ export function keyIn(number: number, end: Uint8Array, length = end.length): Uin
 
 const nothing = new Uint8Array(0)
 
-/** The range of all those keys. */
+/** The key range of a collection or an index. */
 export const rowsOf = (number: number) => ({ from: prefixOf(number), to: keyIn(number, behindAll) })
 
 /** The entries of an index in which all columns are missing. */
@@ -145,7 +145,7 @@ export function idOfEntry(entry: Uint8Array, { on, words }: Pick<StoredIndex, 'o
   return entry.subarray(at)
 }
 
-/** How many columns the first bytes of an entry have. They must end with a whole one. */
+/** How many columns the first bytes of an entry have. The bytes must end with a whole column. */
 export function columnsIn(entry: Uint8Array, bytes: number): number {
   let count = 0
   for (let at = prefixBytes; at < bytes; count++) at = entry[at] === missing[0] ? at + 1 : partEnd(entry, at)
@@ -171,7 +171,7 @@ type Layout = Columns & Pick<StoredIndex, 'number'>
  * @param term Entries of words that do not begin with it may be left out.
  */
 export function entryKeys(index: Layout, document: Fields, id: Uint8Array, term = ''): readonly Uint8Array[] {
-  // Missing tables must not pass for a value that the index cannot hold.
+  // Throw here if the Unicode tables are missing: below, that would look like an unfit value.
   if (isTextual(index)) loadedTextRules()
   try {
     return index.words

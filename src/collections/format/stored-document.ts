@@ -12,7 +12,7 @@ import type { Fields } from './layout.ts'
 
 /** Where an entry's value is. */
 export interface StoredBytes extends Pick<EntryReader, 'bytes' | 'valueFrom' | 'valueTo'> {
-  /** What they decode to, if that is known. The app must never get this object. */
+  /** The decoded fields, if known. The app must never get this object. */
   readonly fields?: Fields
 }
 

@@ -88,7 +88,7 @@ function copiedBuiltIn(value: object, onOperator: OnOperator | undefined): unkno
   // This keeps the class, because a schema may ask for a Buffer.
   if (typedArrayName(value) === 'Uint8Array')
     return (value as Uint8Array).length > 0 ? Uint8Array.prototype.slice.call(value) : value
-  // It cannot change.
+  // A Blob is immutable, so it needs no copy.
   if (isBlob(value)) return value
   const bytes = encoded(value, encodeWithGaps)
   const decoded = bytes && decodeValue(bytes, 0, bytes.length)

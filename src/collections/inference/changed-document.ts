@@ -56,7 +56,7 @@ interface Update extends Required<Omit<Run, 'defaults'>> {
   readonly change: Fields
 }
 
-/** The change with the present values of its named places, or with others. */
+/** The change with the present values of its named places, or with those in `others`. */
 function plainChange({ change, named }: Update, others?: ReadonlyMap<Named, unknown>): Fields {
   const values = named.map(one => (others?.has(one) ? others.get(one) : one.value)).values()
   return mapChange(change, () => values.next().value)

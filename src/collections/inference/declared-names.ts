@@ -22,7 +22,7 @@ export type DeclaredNames = Readonly<Record<string, unknown>>
 /** Returns undefined for an object into which the schema has not looked. */
 export type NamesAt = (place: Place) => ReadonlySet<unknown> | undefined
 
-/** Each such object costs validations of the whole document. */
+/** Limits the objects whose fields the schema lists: each costs validations of the document. */
 const listedMax = 8
 const rememberedMax = 256
 
@@ -34,7 +34,7 @@ export function namesIn(names: unknown): NamesAt {
 
 /**
  * The names that the schema declares for each object of this input.
- * @param documents Whole ones. They show the names of an object whose fields the schema lists.
+ * @param documents Whole documents, to show the names of an object whose fields the schema lists.
  */
 export function declaredNames(
   definition: Definition,
@@ -62,7 +62,7 @@ export const objectsAt = (value: unknown, place: Place): Fields[] => {
   return place.length === 0 ? [value] : objectsAt(fieldOf(value, place[0]!), place.slice(1))
 }
 
-/** By place. A later draft may remove a field that only an earlier draft has had. */
+/** Kept names by place. A later draft may remove a field that only an earlier draft has had. */
 const keptBefore = new WeakMap<Definition['schema'], Map<string, readonly string[]>>()
 
 /** The names that the schema was seen to keep at a place. Undefined if it keeps any, as a map. */

@@ -14,10 +14,10 @@ import { completed } from './without-base.ts'
 /** An input with values that its author declares, and that this schema does not. */
 export interface Stripped {
   readonly definition: Definition
-  /** Of the author's schema. */
+  /** The version of the author's schema. */
   readonly version: number
   readonly given: Fields
-  /** The document that it replaces. */
+  /** The document that the input replaces. */
   readonly stored: unknown
   readonly paths: readonly Path[]
   /** The documents that may have those values under new names. */
@@ -28,7 +28,7 @@ export interface Stripped {
 
 /** @throws VALIDATION */
 export async function assertConverted(all: readonly Stripped[]): Promise<void> {
-  /** An import has the same fields in thousands of documents. */
+  /** Cached by field, because an import has the same fields in thousands of documents. */
   const known = new Map<string, readonly Place[]>()
   for (const { definition, version, given, stored, paths, results, isNew } of all) {
     const probes = new Probes(definition, version)
@@ -60,7 +60,7 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
   }
 }
 
-/** In an update, `undefined` leaves such fields as they are. */
+/** Whether all these places have defaults, which `undefined` in an update leaves as they are. */
 async function haveDefaults(definition: Definition, document: Fields, places: readonly Place[]): Promise<boolean> {
   const { made } = await carriedOut(probed(definition, places.reduce(withoutFieldAt, document)))
   return places.every(place => valueAt(made, place) !== undefined)

@@ -92,7 +92,7 @@ export function agree(a: unknown, b: unknown): boolean {
   )
 }
 
-/** 0: nothing says that they are the same element. */
+/** A similarity score. 0: nothing says that the two are the same element. */
 function likenessOf(a: unknown, b: unknown): number {
   if (isArray(a) && isArray(b)) return 1 + a.filter((item, i) => agree(item, b[i])).length
   if (!isRecord(a) || !isRecord(b)) return 0

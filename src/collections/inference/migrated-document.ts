@@ -22,7 +22,7 @@ export function documentOf(stored: StoredBytes, definition: Definition): Fields 
   return isOutdated(stored, definition) ? upToDate(stored, fields, definition, edited) : noteCollection(fields, edited)
 }
 
-/** A function of its own, because its closures would cost each call of `documentOf` an object. */
+/** A separate function, because its closures would cost each call of `documentOf` an object. */
 function upToDate(stored: StoredBytes, fields: Fields, definition: Definition, edited: Definition['edited']) {
   const from = schemaVersionOf(stored)
   const migrate = (): Promise<Fields> => migrated(fields, from, definition)
@@ -38,13 +38,13 @@ export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, ke
   recent.remember(name, fields[key], () => copyBytes(stored.bytes, stored.valueFrom, stored.valueTo), source)
 }
 
-/** The message names the document, because there may be millions. */
+/** The error message names the document, because there may be millions. */
 export async function migrated(fields: Fields, from: number, definition: Definition): Promise<Fields> {
   const { name, key, migrate } = definition
   try {
     const given = migrate === undefined ? fields : await migrate(copyOf(fields), from)
     const document = await carriedOut(upgraded(definition, fields, given))
-    // It stays where it is, so under another id no read would find it.
+    // The document keeps its key, so under another id no read would find it.
     if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document
     throw invalidDocument(name, [
       { message: 'a migration cannot change the id; return it unchanged from migrate', path: [key] },
@@ -57,9 +57,9 @@ export async function migrated(fields: Fields, from: number, definition: Definit
 }
 
 export interface ReadDocument {
-  /** With a `failure`, its fields as they are stored. They say which queries select it. */
+  /** With a `failure`, the document's fields as stored, which decide which queries select it. */
   readonly document: Fields
-  /** Why it cannot be migrated. */
+  /** Why the document cannot be migrated. */
   readonly failure?: HarmonyError | undefined
 }
 

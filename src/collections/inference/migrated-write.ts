@@ -64,9 +64,9 @@ export type Update = (stored: Fields, change: Fields | (() => Fields)) => Soon<F
 /** Where the migration puts a named field. */
 interface Route {
   readonly name: string
-  /** The places that have its value as it is. */
+  /** The places that get the field's value unchanged. */
   readonly copies: readonly Place[]
-  /** Other places that depend on it. */
+  /** Other places that depend on the field. */
   readonly derived: readonly Place[]
 }
 
@@ -169,7 +169,7 @@ async function routeOf(merging: Merging, name: string): Promise<Route> {
   const { probes, old, current, after } = merging
   const former = fieldOf(old.base, name)
   let copies = await probes.copiesOf(after, name, former)
-  // A second copy of a field that stays has a life of its own.
+  // If the field itself stays, any other copy of it is independent, and is not written.
   if (copies.some(place => isSame(place, [name])) && Object.hasOwn(current, name)) copies = [[name]]
   if (isGuarded(merging) && copies.some(place => !isSame(place, [name]))) {
     // A join with an empty text looks like a rename.
@@ -180,7 +180,7 @@ async function routeOf(merging: Merging, name: string): Promise<Route> {
     copies = copies.filter(place => !touches(places, place))
   }
   const isStored = (place: Place): boolean => valueAt(current, place) !== undefined
-  // The values that this one replaces show best what follows from the field.
+  // The values that the new one replaces show best what depends on the field.
   const replaced = [former, ...copies.map(place => valueAt(current, place))]
   let places: Place[] = []
   for (const value of replaced) places.push(...(await probes.effectOf(after, { [name]: value })).places)
@@ -203,7 +203,7 @@ async function routeOf(merging: Merging, name: string): Promise<Route> {
 
 /** One place in all documents of the merge. */
 interface Sides {
-  /** The steady results. */
+  /** The parts of the results that are equal in all runs (`Sample.steady`). */
   readonly before: unknown
   readonly after: unknown
   /** `after` with the values that one run has drawn. */
@@ -390,7 +390,7 @@ async function asStored(probes: Probes, { input, results }: Sample): Promise<Fie
   const stored = async (result: Fields | undefined) =>
     (async () => carriedOut(upgraded(probes.definition, input, result)))().catch(() => result)
   const steady = common(await Promise.all(results.map(stored)))
-  // All runs may fall into one tick. A time that no other time or number moves is the clock's.
+  // All runs may fall into one tick. A time that no input affects comes from the clock.
   const other = await stored(await probes.run(shifted(input) as Fields))
   return common([steady, other, await stored(await probes.run(input))], times => areTimesInOrder(...times))!
 }

@@ -14,7 +14,7 @@ export const drawn = Symbol('drawn')
 
 /** A choice among few values, such as a random colour, shows only after several runs. */
 const repeats = 12
-/** A draft from a guest must not stall its host. */
+/** Limits the runs, so that a draft from a guest cannot stall its host. */
 const runsMax = 2000
 const literalsMax = 24
 
@@ -115,7 +115,7 @@ export class Probes {
   }
 }
 
-/** What these values have in common. @param isDrawn Decides about each part that has no parts. */
+/** What these values have in common. @param isDrawn Whether a leaf counts as drawn. */
 export function common<T>(
   values: readonly T[],
   isDrawn = (parts: readonly unknown[]) => parts.some(part => !isSame(part, parts[0])),

@@ -135,9 +135,9 @@ function* onceTransformed(
   for (const { path, stored, given, made, again } of suspects) {
     const source = sourceOf(path)
     const [later, twin] = [valueAt(next, path), valueAt(repeated, path)]
-    // The schema takes it from the clock, whatever the input is.
+    // The schema takes this value from the clock, whatever the input is.
     if (areTimesInOrder(made, later, twin)) continue
-    // The schema draws it at each write, like an entity tag. A salted hash has an input.
+    // The schema draws this value at each write, like an ETag. A salted hash depends on its input.
     if (unread.has(path[0]!) && !isSame(made, twin)) continue
     const isUnchanged = isSame(given, stored)
     const isFinal = next !== undefined && isSame(later, made)
@@ -181,7 +181,7 @@ function* areFromElsewhere(
   return true
 }
 
-/** Each probe validates the whole document. */
+/** Limits the probes, because each validates the whole document. */
 const unreadProbesMax = 8
 
 /** Returns the named fields, other than the id, that the schema sets whatever the input has. */
@@ -205,7 +205,7 @@ function* isMadeWithout(definition: Definition, { given, made }: Sides<Fields>, 
 const isNormalized = (given: unknown, made: unknown, isLeftAlone: boolean): boolean =>
   typeof given !== typeof made || (!isLeftAlone && !isFallback(made))
 
-/** Schemas answer with these where they do not understand their own output. */
+/** Schemas often fall back to these values when they do not understand their own output. */
 const isFallback = (made: unknown): boolean => made === false || made === 0
 
 const dependent = 'this write would compute it from values that are transformed already; put a whole new input'

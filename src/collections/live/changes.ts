@@ -15,7 +15,7 @@ export const idIn = (key: Uint8Array, from = 0, to = key.length): string =>
 
 export class Change {
   readonly id: string
-  /** Undefined: it was deleted. */
+  /** Undefined if the document was deleted. */
   readonly document: Fields | undefined
   private readonly key: Uint8Array
   private readonly keys = new Map<QueryPlan['index'], readonly Uint8Array[]>()
@@ -26,7 +26,7 @@ export class Change {
     this.document = document
   }
 
-  /** Its keys in the index of a query. */
+  /** The document's keys in the index of a query. */
   keysIn(plan: QueryPlan): readonly Uint8Array[] {
     const { index } = plan
     if (this.document === undefined) return []
@@ -40,7 +40,7 @@ export class Change {
     return keys
   }
 
-  /** Where a query finds it now; undefined if it does not. */
+  /** The document's new place in a query's result; undefined if the query does not select it. */
   placeIn(plan: QueryPlan): Uint8Array | undefined {
     return this.document && plan.rank(this.document, this.key.subarray(prefixBytes), this.keysIn(plan))
   }

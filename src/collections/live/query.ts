@@ -43,7 +43,7 @@ export class LiveDocuments extends LiveSelection {
   /** Undefined without `include`. */
   private included: LiveIncluded | undefined
   private hasChanged = false
-  /** How many matches before the offset cannot be migrated. With one, each change is read. */
+  /** How many matches before the offset cannot be migrated. If any, each change causes a read. */
   private skipped = 0
 
   constructor(
@@ -56,7 +56,7 @@ export class LiveDocuments extends LiveSelection {
     this.changes = space.changes
     this.view = view
     const { key } = definition
-    // Their places do not matter, because the result is read before it takes in changes.
+    // The rows need no places, because the result is read before it takes in changes.
     const place = new Uint8Array()
     const rows = first.map(document => ({
       owner: this,
@@ -107,7 +107,7 @@ export class LiveDocuments extends LiveSelection {
     this.hasChanged = false
     const documents = this.rows.between((this.plan?.offset ?? 0) - this.skipped, (this.plan?.limit ?? 0) - this.skipped)
     const value = this.view(this.included?.rowsOf(documents) ?? documents)
-    // It may have been read again, or later commits have undone earlier ones.
+    // The value may be unchanged: after a repeated read, or if commits have undone each other.
     if (result.isReady && result.error === undefined && isShown(value, result.value)) return false
     result.show(value)
     return true
@@ -150,7 +150,7 @@ export class LiveDocuments extends LiveSelection {
           skipped++
           return true
         }
-        // K19: a document that cannot be migrated ends the rows in reserve.
+        // K19: the spare rows beyond the limit end at a document that cannot be migrated.
         hasMore = position === most || (match.failure !== undefined && position >= plan.limit)
         if (hasMore) return false
         const document = documentIn(match)
@@ -181,7 +181,7 @@ export class LiveDocuments extends LiveSelection {
     const { rows } = this
     const limit = this.plan?.limit ?? 0
     const position = rows.positionOf(row)
-    // Others that are not here may come before it.
+    // Matches that the result does not hold may come before this row.
     if (position.at === rows.length && this.hasMore) return false
     rows.add(row, position)
     if (position.at < limit) this.hasChanged = true

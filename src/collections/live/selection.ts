@@ -41,7 +41,7 @@ export abstract class LiveSelection implements LiveQuery {
   protected plan: QueryPlan | undefined
   /** The query may select more than is held. */
   protected hasMore = false
-  /** Others hold the same documents, so nothing may be released twice, or held after the end. */
+  /** Set once the result has ended. Results share documents, so none may be released twice. */
   protected isOver = false
   private failure: { readonly error: unknown } | undefined
 
@@ -61,7 +61,7 @@ export abstract class LiveSelection implements LiveQuery {
     this.group.set(this, undefined)
   }
 
-  /** Replaces what is held, unless it fails. */
+  /** Replaces the documents that the result holds, unless the read fails. */
   protected abstract load(planned: Planned): Promise<void>
   protected abstract take(op: CoreOp, plan: QueryPlan): LiveEffect
   /** As `show`, without a failure. */

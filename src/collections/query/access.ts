@@ -32,7 +32,7 @@ export function accessOf(
   if (state === 'ready') return { index: stored, source: 'index' }
   if (state === 'shared') return { index: stored, source: 'shared index' }
   const empties = declared.empties ?? (stored ?? newIndex(virtualNumber, declared, 'building')).empties
-  // Several documents may still have the same values in a unique one, and each needs its own place.
+  // Several documents may still share the values of a unique index, and each needs its own place.
   const index = {
     ...declared,
     number: stored?.number ?? virtualNumber,

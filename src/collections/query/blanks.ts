@@ -18,7 +18,7 @@ import type { Newest, State } from './state.ts'
 export const needsCheck = ({ checked }: CatalogMemory, { check, index }: QueryPlan): boolean =>
   check === 'always' || (check === 'once' && !checked.has(index!))
 
-/** A host that does not check for its guests limits their requests all the same. */
+/** Remembers the result where the host does not check for guests, whose requests it limits. */
 function noteChecked({ checked, isFiltered }: CatalogMemory, { collection, index }: QueryPlan): void {
   if (collection.alike === undefined && isFiltered?.()) checked.add(index!)
 }
@@ -51,7 +51,7 @@ export async function hidesDocuments(state: State, plan: QueryPlan): Promise<boo
   return false
 }
 
-/** Sent beside a first request. If this cannot tell, `hidesDocuments` does. */
+/** A check sent beside a first request. If it cannot tell, `hidesDocuments` decides. */
 export async function hasNoBlanks(
   { core, catalogs }: Newest,
   options: CoreReadOptions,

@@ -27,7 +27,7 @@ export interface EntrySource {
 /** How a range is read. */
 export interface Paging {
   readonly reverse: boolean
-  /** Of the first page. Later ones are larger. */
+  /** The size of the first page. Later pages are larger. */
   readonly size: number
   readonly keysOnly?: boolean
   /** The caller needs the state of each page, also of the last. */
@@ -46,7 +46,7 @@ export interface IndexEntry {
 
 export interface IndexEntries {
   readonly entries: readonly IndexEntry[]
-  /** Names their state, unless that is the state of all reads. */
+  /** The snapshot of these entries, unless all reads use the same one. */
   readonly snapshot?: string
 }
 
@@ -110,7 +110,7 @@ async function* entriesIn(
 
 /** What is left of one range. */
 interface Rest {
-  /** Read, and not taken yet. The next one is the last. */
+  /** The entries that are read and not taken yet, in reverse order. */
   entries: IndexEntry[]
   readonly pages: AsyncIterator<IndexEntries, undefined>
 }
@@ -121,7 +121,7 @@ async function* merged(
   { reverse, size }: Paging,
 ): AsyncGenerator<IndexEntries, undefined, undefined> {
   const each = { reverse, size: Math.min(size, Math.ceil(mergedEntries / plan.ranges.length)) }
-  /** The one with the next entry is the last. */
+  /** Sorted so that the range with the next entry comes last. */
   const queue: Rest[] = []
   const enqueue = (rest: Rest): void => {
     const { place } = rest.entries.at(-1)!

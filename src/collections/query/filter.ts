@@ -31,7 +31,7 @@ export interface Match extends ReadDocument {
  */
 export type Visit = (match: Match, row?: EntryReader) => boolean
 
-/** @throws VALIDATION if it cannot be migrated. */
+/** @throws VALIDATION if the document cannot be migrated. */
 export function documentIn({ document, failure }: Match): Fields {
   if (failure !== undefined) throw failure
   return document
@@ -39,7 +39,7 @@ export function documentIn({ document, failure }: Match): Fields {
 
 export function asStored(row: EntryReader, definition: Definition): Fields {
   const fields = storedFields(row, definition.name)
-  // A peer looks into its store instead.
+  // Only a guest notes its reads for drafts. A peer looks into its store instead.
   if (definition.isOfGuest) noteRead(row, fields, definition)
   return fields
 }
@@ -50,7 +50,7 @@ export class Filter {
   private readonly definition: Definition
   private readonly plan: QueryPlan
   private readonly decode: Decode
-  /** Documents that may come again, in the one batch of a first request. */
+  /** The ids seen so far, because documents may repeat in the one batch of a first request. */
   private seen: Set<string> | undefined
 
   constructor(definition: Definition, plan: QueryPlan, decode: Decode | undefined) {

@@ -89,7 +89,7 @@ export function firstPage(
   // The host of a guest leaves the catalog out of its answer if the index hides a document.
   const checks = needsCheck(catalogs, plan) && !(plan.collection.alike && catalogs.isFiltered?.())
   if (!mayBeClosed && !checks) return ask()
-  // Until the answer is there, this peer's copy may lag behind it.
+  // Peek again after the answer, because this peer's copy may lag behind until then.
   const peeks = checks && peekNoBlanks(core, plan)
   return Promise.all([!checks || peeks || hasNoBlanks(newest, options, plan), ask()]).then(
     ([isWhole, page]) => (isWhole && (!peeks || peekNoBlanks(core, plan)) ? page : undefined),

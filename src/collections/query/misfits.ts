@@ -26,7 +26,7 @@ interface Span {
   readonly timeline: string | undefined
   from: number
   to: number
-  /** As text. No other document is a misfit in these versions. */
+  /** The ids of possible misfits, as text. No other document is a misfit in these versions. */
   readonly ids: Set<string>
 }
 
@@ -42,7 +42,7 @@ export function isMisfit({ collection, index }: Omit<Checked, 'isPlanned'>, stor
   }
 }
 
-/** Yields a reader at the row of each. */
+/** Yields a reader at the row of each misfit. */
 export async function* misfitsIn(
   state: EntrySource,
   checked: Checked,

@@ -37,7 +37,7 @@ type Values = ReturnType<ReturnType<typeof valuesOf>>
 
 export class Order {
   readonly columns: readonly Column[]
-  /** Of the id. Places are compared in this direction. */
+  /** The direction of the id column. Places are compared in this direction. */
   readonly isDescending: boolean
   private readonly readers: readonly ReturnType<typeof valuesOf>[]
 

@@ -90,7 +90,7 @@ export async function findAtOnce(
   return span.done ? wholeIn(span, at, definition, plan) : undefined
 }
 
-/** A guest has few snapshots, and each takes three more round trips. */
+/** Reads a union without a snapshot: a guest has few, and each takes three more round trips. */
 async function unitedAtOnce(newest: Newest, options: CoreReadOptions, plan: QueryPlan, at: number | undefined) {
   const { definition, limit, offset, includes } = plan
   const parts = plan.parts!.filter(({ ranges }) => ranges.length > 0)
@@ -153,7 +153,7 @@ function wholeIn(
   decode = asStored,
 ): Fields[] | undefined {
   const { limit, branches, sorts } = plan
-  // The first entry is the catalog's. Decoding too few others would be in vain.
+  // The first entry is the catalog's. Do not decode the others if they are too few.
   const rows = page.done || (!sorts && page.entries.count > limit) ? rowsIn(page, at) : undefined
   if (rows === undefined) return undefined
   const filter = new Filter(definition, plan, decode)

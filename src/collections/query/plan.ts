@@ -81,19 +81,19 @@ export class QueryPlan {
   readonly isMerged: boolean
   readonly reverse: boolean
   readonly offset: number
-  /** It includes the matches that `offset` skips. */
+  /** The limit, including the matches that `offset` skips. */
   readonly limit: number
   /** What a document in the ranges has to meet. */
   readonly condition: Condition | undefined
-  /** Of `match`, the longest first. */
+  /** The terms of `match`, the longest first. */
   readonly terms: NonNullable<Selection['terms']>
-  /** Those that are left after `after`, in the order of the query. */
+  /** The branches that are left after `after`, in the order of the query. */
   readonly branches: readonly QueryPlan[] | undefined
-  /** Of a union. None is a union itself. A document may be in several. */
+  /** The parts of a union. None is a union itself. A document may be in several. */
   readonly parts: readonly QueryPlan[] | undefined
   readonly includes: readonly Include[]
   readonly filter: ((document: unknown) => unknown) | undefined
-  /** The ranges from their beginning. */
+  /** The full ranges, before `after` has cut them. */
   private readonly whole: readonly QueryRange[]
   /** The place of `after`. */
   private readonly last: Uint8Array | undefined
@@ -184,7 +184,7 @@ export class QueryPlan {
     return this.last !== undefined
   }
 
-  /** A document in the result has an entry here, also if the index cannot hold its values. */
+  /** The ranges in which each result document has an entry, even if the index cannot hold it. */
   get concerning(): readonly ByteRange[] {
     if (!this.isPlanned || this.index === undefined) return this.ranges
     this.blanks ??= blanksOf(this.index)

@@ -23,7 +23,7 @@ import type { GivenQuery } from './given.ts'
 import { hasSurrogates, type Order, type Position } from './order.ts'
 import { boundNames, type GivenRanges, guestRangesMax, rangesMax, type Selection, selectionOf } from './ranges.ts'
 
-/** Each range costs a guest a request. One that may read everything has a choice. */
+/** Each range costs a guest a request, so one that may read everything gets few ranges. */
 const optionalRangesMax = 8
 const boundBytesMax = keyBytesMax - idBytesMax
 
@@ -39,13 +39,13 @@ export interface Choice extends Access {
    * only another schema allows those.
    */
   readonly check?: 'once' | 'always' | undefined
-  /** 0: it reads everything. 1 to 3: it reads less, or as `opennessOf`. 4: it is loaded. */
+  /** Higher is better. 0: a full scan. 1 to 3: it reads less, or as `opennessOf`. 4: loaded. */
   readonly grade?: number
 }
 
 /** How the entries in the ranges follow an order. Numbers name its columns. */
 interface Ordered {
-  /** One for each part of an entry behind the equal columns. */
+  /** A column number for each part of an entry behind the equal columns. */
   readonly parts: readonly number[]
   /** The other columns, each with the value that all matches have. */
   readonly constants: readonly (readonly [number, unknown])[]
@@ -63,9 +63,9 @@ export type Avoided = (index: StoredIndex | undefined) => boolean
 interface Planning {
   readonly definition: Definition
   readonly collection: StoredCollection
-  /** Its `where` is valid. */
+  /** A query whose `where` has been validated. */
   readonly query: GivenQuery
-  /** Undefined: that of the named index. */
+  /** Undefined for the order of the named index. */
   readonly order: Order | undefined
   readonly avoids: Avoided | undefined
   readonly hasLoaded: Data['hasLoaded']
@@ -132,7 +132,7 @@ function selectionOfIds(number: number, ids: readonly unknown[]): Selection | un
 interface Candidate {
   readonly choice: Choice
   readonly openness: number
-  /** The first one that differs decides. */
+  /** Scores for comparing candidates. The first score that differs decides. */
   readonly merits: readonly number[]
 }
 
@@ -209,7 +209,7 @@ function rangesFor(where: unknown, { on, fold }: DeclaredIndex, most: number) {
 interface Sought {
   readonly values?: readonly unknown[]
   readonly bounds?: GivenRanges
-  /** They are all that the condition asks. */
+  /** The values or bounds express the whole condition. */
   readonly isExact: boolean
 }
 

@@ -16,7 +16,7 @@ import { IdSet } from './id-set.ts'
 import type { QueryPlan } from './plan.ts'
 import { isMoving, type State } from './state.ts'
 
-/** Of a page that is read ahead. Decoding it takes a few milliseconds. */
+/** The size of a page that is read ahead. Decoding it takes a few milliseconds. */
 const documentsAhead = 1024
 const firstDocumentsMax = 1000
 /** A search may get the same long document for many of its entries. */
@@ -87,7 +87,7 @@ export async function* idsIn(
   }
 }
 
-/** A view of the page, which it keeps in memory. */
+/** The row's id, as a view that keeps the whole page in memory. */
 export const idAt = ({ bytes, keyFrom, keyTo }: EntryReader): Uint8Array => bytes.subarray(keyFrom + prefixBytes, keyTo)
 
 /** What the first request reads. Undefined if one page cannot be enough. */

@@ -17,7 +17,7 @@ export type Decode = (row: EntryReader, definition: Definition) => Soon<Fields>
 /** An index that is checked for documents that it cannot hold (`misfits.ts`). */
 export type Checked = Pick<QueryPlan, 'collection' | 'isPlanned'> & { readonly index: StoredIndex }
 
-/** Gives documents among which are all those of one state. Undefined if they are not known. */
+/** Returns a superset of the misfits in one state. Undefined if they are not known. */
 export type Remembered = (checked: Checked) => Promise<{ readonly id: Uint8Array }[] | undefined>
 
 /** One state of a space, with the options of the call that reads it. */
@@ -43,7 +43,7 @@ export interface Newest {
   readonly catalogs: CatalogMemory
 }
 
-/** Others may change a document between two reads. Under a lock, the newest one is wanted. */
+/** Whether documents may change between two reads. Locking reads want the newest state anyway. */
 export const isMoving = ({ isOne, lock, options }: State): boolean =>
   !isOne && lock === undefined && options.snapshot === undefined
 
@@ -53,7 +53,7 @@ export async function held(state: State, range: Pick<QueryRange, 'from' | 'to'>)
   return { ...state, options: inState(state.options, value!.snapshot) }
 }
 
-/** One scan stays in its state by itself. */
+/** Takes a snapshot if the plan needs several reads. A single scan stays in one state by itself. */
 export function stateFor(state: State, plan: QueryPlan): Soon<State> {
   const { ranges, source, collection } = plan
   if (!isMoving(state) || ranges.length === 0) return state

@@ -43,7 +43,7 @@ const bounds: Readonly<Record<string, (order: number) => boolean>> = {
 }
 
 /**
- * One for each name that does not let every document pass.
+ * One condition for each name that does not let every document pass.
  * @throws VALIDATION, TOO_LARGE
  */
 export function conditionsOf(where: unknown = {}, at = 'where'): readonly (Condition & { readonly name: string })[] {
@@ -213,7 +213,7 @@ function valuesAt(value: unknown, path: readonly string[], depth = 0): readonly 
   return step === undefined ? [atomOf(value)] : valuesAt(fieldOf(value, step), path, depth + 1)
 }
 
-/** NaN, which is within no bound, if the value is missing or of another type. */
+/** Compares a value with a bound. NaN, which fails any bound, for a missing or other type. */
 function orderOf(value: Found, bound: NonNullable<Atom>): number {
   if (value === null || value === undefined || typeof value !== typeof bound) return Number.NaN
   if (isBytes(value)) return compareBytes(value, bound as Uint8Array)

@@ -13,7 +13,7 @@ import { digestOf } from './drawn-ids.ts'
 import { fieldsOf, placeOf } from './field-tree.ts'
 
 const checksumOf = ({ name }: Definition, path: Path): number => digestOf([name, ...placeOf(path)])
-/** For a field that release 0.5 does not find in its own schema, and would take for a newer one. */
+/** The checksum for a field that 0.5 does not find in its own schema, and would take for newer. */
 const laterChecksumOf = ({ name }: Definition, path: Path): number => digestOf([name, ...placeOf(path), 0])
 
 export function encodeFields(definitions: readonly Definition[]): Uint8Array {
@@ -34,7 +34,7 @@ const known = new WeakMap<Definition, ReadonlySet<number>>()
 
 export class DeclaredFields {
   private readonly bytes: Uint8Array
-  /** By the checksums. Most runs strip nothing, and never ask. */
+  /** Schema versions by field checksum. Built lazily, because most runs strip nothing. */
   private versions: Map<number, number> | undefined
 
   /** @param bytes Perhaps from a guest. They may be cut off anywhere. */

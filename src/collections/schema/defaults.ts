@@ -72,7 +72,7 @@ export function* validatedWithDefaults(
     const gained = isOlder ? earlier.fields.flatMap(([path, value]) => filledIn(valueAt(made, path), value, path)) : []
     made = withAll(made, [...kept, ...gained])
     if (draft !== undefined) draft.hasDefaults = true
-    // The earlier record stands, unless it is of 0.4, or the schema has gained a default.
+    // The earlier record stands, unless release 0.4 wrote it, or the schema has gained a default.
     if (earlier.elements !== undefined && filledIn(made, given).length === earlier.fields.length) return made
   } else if (earlier !== undefined || draft !== undefined) {
     const drawn = filledIn(made, given)
@@ -153,7 +153,7 @@ function* stillValid(definition: Definition, given: unknown, fields: Filled): St
   return [...(yield* stillValid(definition, given, first)), ...(yield* stillValid(definition, given, second))]
 }
 
-/** For another input than the first time. What follows from the input is computed anew. */
+/** Reuses random defaults for a changed input. What follows from the input is computed anew. */
 function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Steps<Fields> {
   if (fields.length === 0) return made
   const other = (yield* probed(definition, given)).made

@@ -19,7 +19,7 @@ export interface Definition {
   /** The version of the schema, from 1. */
   readonly version: number
   readonly migrate: ((document: Readonly<Record<string, unknown>>, from: number) => unknown) | undefined
-  /** Also one for each column with references. */
+  /** Includes an index for each column with references. */
   readonly indexes: readonly DeclaredIndex[]
   /** Undefined if there are none. */
   readonly declaredTotals?: readonly DeclaredTotal[] | undefined
@@ -42,11 +42,11 @@ export interface Definition {
    * it would store their bounds, which the app may have changed since (SUM5).
    */
   readonly readTotals?: readonly DeclaredTotal[]
-  /** It is made from the catalog. That its `migrate` fails says nothing about a document. */
+  /** Set if made from the catalog. A failed `migrate` then says nothing about a document. */
   readonly lacksCode?: boolean
   /** Tells the developer of a likely mistake. It drops a message that it has given before. */
   readonly warn?: ((message: string) => void) | undefined
-  /** Ends the error for an index, a reference or a total that this definition lacks. */
+  /** Appended to the error for an index, a reference or a total that this definition lacks. */
   readonly advice?: string
 }
 
@@ -63,7 +63,7 @@ export interface DeclaredIndex extends TextOptions {
 const names = { schema: 1, key: 1, indexes: 1, references: 1, totals: 1, version: 1, migrate: 1 }
 const nameLengthMax = 100
 const versionMax = 1_000_000
-/** Even if all of them are missing, an entry with a long id has to fit into a key. */
+/** Limited so that an entry with a long id fits into a key if all its columns are missing. */
 const columnsMax = 16
 
 /**

@@ -10,7 +10,7 @@ import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
 const fieldsMax = 1000
-/** In a place, it stands for each key of a map. */
+/** Stands for each key of a map in a `Place`. */
 const anyKey = '*'
 
 const trees = new WeakMap<StandardSchemaV1, FieldTree>()
@@ -47,7 +47,7 @@ const partsOf = (shapes: readonly Shape[], step: Path[0]): unknown[] =>
     .filter(Boolean)
 
 class FieldTree {
-  /** ArkType does by default. Other validators pass only what the app asks for. */
+  /** Whether the validator passes undeclared fields by default, as ArkType does. */
   readonly passesUndeclared: boolean
   /** The variants of the input. */
   readonly root: readonly Shape[]
@@ -207,7 +207,7 @@ class FieldTree {
     return this.types.get(field)!
   }
 
-  /** If the output cannot have this field or dotted path: those that it has in its place. */
+  /** If the output cannot have this field or dotted path, the fields that it has instead. */
   insteadOf(field: string): readonly string[] | undefined {
     const steps = field.split('.')
     const levels = this.along('output', steps)

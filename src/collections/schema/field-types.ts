@@ -26,7 +26,7 @@ export interface Shape {
   readonly fields?: Fields
   /** ArkType marks these fields in the object, and not in their own schemas. */
   readonly optional?: readonly unknown[] | undefined
-  /** Those of them that have a default. */
+  /** The optional fields that have a default. */
   readonly defaulted?: readonly unknown[]
   /** The schema of a list's elements, or of a map's values. */
   readonly rest?: unknown

@@ -89,7 +89,7 @@ export function takenChange(definition: Definition, change: object): Fields {
   return mapFields(change, (value, name) => taken(value, [name]))
 }
 
-/** The schema would strip what is left of it, and the update would store an empty object. */
+/** Detects a `patch()` that was cloned. The schema would strip it, and store an empty object. */
 const isCopiedPatch = (definition: Definition, value: unknown, place: Place): boolean =>
   fieldOf(value, 'kind') === 'patch' &&
   !isOperator(value) &&
@@ -174,7 +174,7 @@ function textOf(value: unknown, within: readonly unknown[] = []): string {
   if (typeof value === 'string') return JSON.stringify(value)
   if (within.length > 0 && Object.is(value, -0)) return '-0'
   if (typeof value !== 'object' || value === null) return `${typeof value} ${String(value)}`
-  // The encoder refuses these.
+  // The encoder refuses values that are cyclic or too deep.
   if (within.length > valueDepthMax || within.includes(value)) return ''
   const path = [...within, value]
   if (isArray(value)) return `[${Array.from(value, one => textOf(one, path))}]`

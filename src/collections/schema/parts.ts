@@ -18,7 +18,7 @@ function* parsed(schema: StandardSchemaV1, input: unknown): Steps<unknown> {
     const result = yield* awaited(schema['~standard'].validate(copyOf(input)))
     return result.issues === undefined ? result.value : undefined
   } catch {
-    // The validation of the whole document reports it.
+    // The validation of the whole document reports this error.
     return undefined
   }
 }
@@ -57,7 +57,7 @@ export function parsersAt(
 
 const [earliestMs, latestMs] = [Date.UTC(2001, 0), Date.UTC(2200, 0)]
 
-/** Two runs may fall into one tick, so each time counts that a clock can show, in any unit. */
+/** Whether a value may be the current time, in any unit. Two runs may fall into one tick. */
 function mayBeNow(value: unknown): boolean {
   if (!areTimesInOrder(value)) return false
   const times = typeof value === 'number' ? [value * 1000, value, value / 1000] : [Number(new Date(value as string))]

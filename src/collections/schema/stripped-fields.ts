@@ -4,7 +4,7 @@ import { fieldOf, isRecord, isSame, type Path } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
 import { fieldsOf, placeOf } from './field-tree.ts'
 
-/** An input may contain itself. */
+/** Bounds the recursion, because an input may contain itself. */
 const depthMax = 8
 
 /**

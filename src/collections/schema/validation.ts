@@ -35,7 +35,7 @@ export function* awaited<T>(value: T | PromiseLike<T>): Steps<T> {
 
 const fieldThen = (value: unknown): unknown => (value as { readonly then?: unknown } | null | undefined)?.then
 
-/** A schema might strip or convert it, and so store something else. */
+/** Refuses a misplaced operator, which a schema might silently strip or convert. */
 function refuseOperator(operator: Operator): never {
   throw invalid(misplaced(operator))
 }
@@ -74,7 +74,7 @@ export interface Probed {
   readonly messages: readonly string[]
 }
 
-/** Runs the schema to learn how it behaves. It may throw, because no caller gave it this input. */
+/** Runs the schema to learn how it behaves. Errors are ignored: no caller gave it this input. */
 export function* probed(definition: Definition, input: unknown): Steps<Probed> {
   try {
     const result = yield* awaited(answerOf(definition, input))

@@ -41,13 +41,13 @@ export async function repeatDeletions(merge: ForkedMerge, report?: Report): Prom
   }
 }
 
-/** The note comes first: a staler device adds no deleted row behind the scan (FORK9). */
+/** Records the branch as merged first, so an older device cannot restore deleted rows (FORK9). */
 export async function finishBranch(merge: ForkedMerge, report: Report): Promise<void> {
   await inRoom(merge, part => noteBranch(part, merge.fork, 'added'))
   await repeatDeletions(merge, report)
 }
 
-/** If the room is full, it repeats the deletions early. The caller then takes the step again. */
+/** Runs a step. If the room is full, repeats the deletions early; the caller retries the step. */
 export async function withSpace(merge: ForkedMerge | undefined, step: () => Promise<void>): Promise<void> {
   try {
     await step()
@@ -76,7 +76,7 @@ class Sweep {
     return this
   }
 
-  /** @param collection Undefined: the entries. */
+  /** @param collection Undefined scans the plain key-value entries. */
   private async scan(collection: StoredCollection | undefined): Promise<void> {
     const { merge } = this
     const range = collection === undefined ? userKeys : rowsOf(collection.number)
@@ -93,7 +93,7 @@ class Sweep {
     }
   }
 
-  /** A write is refused as a whole. Then the halves are tried by themselves. */
+  /** Deletes these keys. If the room refuses the write, each half is tried by itself. */
   private async delete(collection: StoredCollection | undefined, keys: readonly Uint8Array[]): Promise<void> {
     const { merge } = this
     const name = collection?.name ?? ''
@@ -132,7 +132,7 @@ class Sweep {
     { code, message }: HarmonyError,
   ): MergeBatch {
     const { id, space } = this.merge.fork
-    // Each attempt gives it the same name.
+    // The conflict gets the same name in each attempt.
     const name = `${deletionMark}${id}.${hexEncode(refusalRow(collection?.name ?? '', item.key))}`
     const refusal = { name, code, message: `this device had deleted it, but the room keeps it: ${message}` }
     const encoded = collection === undefined ? new Uint8Array() : encodeValue(collection).slice()

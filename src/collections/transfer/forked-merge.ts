@@ -24,7 +24,7 @@ export interface ForkedMerge {
   readonly core: Pick<Backend, 'clock' | 'timeline'>
   readonly declared: readonly DeclaredCollection[]
   readonly fork: Divergence
-  /** That of the room before `fork` was computed. */
+  /** The room's timeline before `fork` was computed. */
   readonly timeline: string | undefined
   /** Returns the keys that the device lacked. @param collection Its name; empty for entries. */
   lacking(collection: string, keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]>

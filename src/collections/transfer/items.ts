@@ -34,7 +34,7 @@ import type { TotalsWriter } from '../totals/plan.ts'
 import { documentsIn } from '../transaction.ts'
 import { type Decision, decide, noteOrigin } from './three-way.ts'
 
-/** Another attempt at the item would meet these again. */
+/** Errors that another attempt at the item would meet again. */
 const refusing: readonly ErrorCode[] = [
   'EXISTS',
   'UNIQUE',
@@ -47,7 +47,7 @@ const refusing: readonly ErrorCode[] = [
   'INVALID_KEY',
   'INVALID_VALUE',
 ]
-/** Whether it may pass once other rows are merged, or in a transaction with fewer. */
+/** Whether a refused item may pass once other rows are merged, or in a smaller transaction. */
 export const mayPassLater = (code: ErrorCode, fork: Divergence | undefined): boolean =>
   ['ABSENT', 'BOUND', 'TOO_LARGE'].includes(code) || (code === 'UNIQUE' && fork !== undefined)
 
@@ -57,7 +57,7 @@ export const timeoutMs = 120_000
 /** Transactions of the database are of this class. */
 export type Part = Transaction & TransactionPart
 
-/** The state that a merge completes is not whole, so the first read of an app would wait. */
+/** Takes the transaction's state at once. An app's read would wait until the merge is done. */
 export const takeState = (part: Part) => part.reads.unrecorded([], storeReads)
 
 export interface Outcome {

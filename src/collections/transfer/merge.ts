@@ -104,7 +104,7 @@ async function addIn(
   await home.commit().catch(error => setBack(rejectedBy(error, batch, outcomes, watermark.addedAt)))
 }
 
-/** For example, the room has no place for another space. The halves are tried by themselves. */
+/** Sets back half the items after a refused commit, as when the room cannot take another space. */
 function rejectedBy(error: unknown, batch: PlacedBatch, outcomes: readonly Outcome[], addedAt: number): RejectedItem[] {
   const added = outcomes.filter(({ isAdded }) => isAdded)
   if (!isRefusal(error) || added.length === 0) throw error
@@ -116,7 +116,7 @@ function rejectedBy(error: unknown, batch: PlacedBatch, outcomes: readonly Outco
   return added.slice(added.length >> 1).map(({ index }) => ({ index, refusal }))
 }
 
-/** @param item One with a refusal. */
+/** @param item An item with a refusal. */
 export function conflictOf(core: MergeConflicts, batch: MergeBatch, { key, value, refusal }: Item): MergeConflict {
   const { name, code, message } = refusal!
   const space = batch.space.length === 0 ? undefined : partsOf(batch.space)

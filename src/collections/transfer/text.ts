@@ -70,7 +70,7 @@ export class DocumentWriter {
 }
 
 function definitionOf({ key, version, isMigrating, indexes, totals = [] }: StoredCollection): StoredDefinition {
-  // Two documents may contradict the others. The app builds them again.
+  // Omits indexes that documents may violate. The app builds them again.
   const sound = indexes.filter(({ state, unique }) => state === 'ready' || (state === 'building' && !unique))
   const kept = totals
     .filter(({ state }) => state !== 'failed')
@@ -133,7 +133,7 @@ export class DocumentReader {
     const catalog = withCollection(this.catalog, { name, key, version, indexes: declared })
     const added = { ...catalog.collections.at(-1)!, isMigrating }
     this.catalog = { ...catalog, collections: [...this.catalog.collections, added] }
-    // They are built after the import, from the documents that the file really has.
+    // Totals are built after the import, from the documents that the file really has.
     for (const { name: total, by, sum, min, max } of totals)
       this.catalog = withTotal(this.catalog, name, {
         name: total,

@@ -13,14 +13,14 @@ import { unpackMappings, unpackValues } from './unpack.ts'
 const letter = 1
 /** Belongs to the character before it, as a vowel sign does. */
 const mark = 2
-/** Is left out. */
+/** An accent is left out of words. */
 const accent = 3
 const ideograph = 4
 /** A letter of a script without spaces. */
 const unspaced = 5
 const picture = 6
 
-/** In code points. A word ends there, so that its entry fits into a key. */
+/** In code points. Longer words are cut, so that their entries fit into a key. */
 const wordLengthMax = 64
 
 const unpack = () => ({ kindOf: unpackValues(kinds), plainOf: unpackMappings(plainLetters) })

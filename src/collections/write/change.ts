@@ -73,20 +73,18 @@ export interface Planned extends Pick<TotalsPlan, 'additions' | 'isBounded' | 'a
   readonly ops: readonly CoreOp[]
   /** The position of the first operation that changes an index entry. */
   readonly entriesFrom: number
-  /** The first one is that of the catalog, the second one that of the document. */
+  /** The first check is that of the catalog, the second one that of the document. */
   readonly checks: readonly WriteCheck[]
   /** Entries that have to be read before it is known what to write. */
   readonly unseen: readonly Uint8Array[]
-  /**
-   * Unique entries that it adds while other documents wait for their migration or their entries.
-   */
+  /** Unique entries that the write adds while other documents await migration or indexing. */
   readonly contested: readonly UniqueEntry[]
-  /** As the write leaves them. */
+  /** The catalog and the collection, as the write leaves them. */
   readonly catalog: Catalog
   readonly collection: StoredCollection
-  /** It also changes the catalog. */
+  /** The write also changes the catalog. */
   readonly creates: boolean
-  /** The level that the room needs for it. */
+  /** The format level that the room needs for this write. */
   readonly level: number
 }
 
@@ -244,7 +242,7 @@ function targetOf(catalog: Catalog, to: string, entry: Uint8Array, id: Uint8Arra
 }
 
 /**
- * For documents of the caller. Others can be there already when an index is declared.
+ * Checks only the caller's documents. Stored ones may be older than an index.
  * @throws VALIDATION, TOO_LARGE
  */
 export function assertIndexable({ name, indexes }: Definition, document: Fields, id: Uint8Array): void {

@@ -29,7 +29,7 @@ import {
 type Compute = (stored: Fields) => unknown
 
 export interface Edit {
-  /** Encoded. */
+  /** The encoded id of the document. */
   readonly id: Uint8Array
   /**
    * - `insert`: the first attempt assumes that there is no such document.
@@ -39,7 +39,7 @@ export interface Edit {
   readonly kind: 'insert' | 'put' | 'update' | 'delete' | 'rewrite'
   /** The schema has filled in values, and an earlier call may have stored other ones. */
   readonly mayDiffer?: boolean
-  /** What it is likely to store, if that is known without the stored document. */
+  /** What the edit is likely to store, if that is known without the stored document. */
   readonly likely?: Fields
   /** The changed fields of an update, unless it has a function. */
   readonly change?: Fields | undefined

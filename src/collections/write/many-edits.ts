@@ -17,7 +17,7 @@ export interface ManyEdits {
   readonly edits: readonly Edit[]
   /** For a write by query: the documents that it has read already, by position. */
   readonly stored?: readonly (StoredDocument | undefined)[] | undefined
-  /** Their encoded ids, as text. */
+  /** The encoded ids of the documents, as text. */
   readonly ids: ReadonlySet<string>
   /** As `Edit.mayDiffer`, for any of them. */
   readonly mayDiffer: boolean
@@ -73,7 +73,7 @@ const aboutDocument: readonly ErrorCode[] = [
   'INVALID_VALUE',
 ]
 
-/** The paths of its issues begin with the position, as those of a schema for an array do. */
+/** Prefixes the paths of an error's issues with the position, as a schema for an array does. */
 export function atPosition(cause: unknown, position: number, named?: ManyEdits['named']): unknown {
   if (!isHarmonyError(cause) || !aboutDocument.includes(cause.code)) return cause
   const { code, message, retryable } = cause

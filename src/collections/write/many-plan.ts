@@ -37,7 +37,7 @@ export class ManyPlan {
   /** For each index entry: its owner before the write, or null. */
   private readonly formerOwners: (Uint8Array | null)[] = []
   private readonly others: CoreOp[] = []
-  /** Both kinds. It stays empty if no document can meet the rows of another one. */
+  /** Locates the operations in `entries` and `others`. Empty if no two documents share a row. */
   private readonly changed = new KeyMap<Changed>()
   private readonly checks: WriteCheck[] = []
   /** The positions of the checks that documents may have in common. */

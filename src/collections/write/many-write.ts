@@ -275,7 +275,10 @@ export class ManyWrite {
     return distinct.values
   }
 
-  /** A host, or an earlier call with the same idempotency key, may have stored other documents. */
+  /**
+   * Returns the documents as stored. A host, or an earlier call with the same idempotency key, may
+   * have stored other ones.
+   */
   private async stored({ state, plan, documents }: Decided, version: string): Promise<readonly Fields[]> {
     const { target, definition, many } = this
     // The write has succeeded, even if this read does not.

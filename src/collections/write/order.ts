@@ -45,7 +45,7 @@ interface Limits {
   readonly inner?: InnerCall | undefined
 }
 
-/** Waits at a rate limit. Undefined: too many documents do so already. */
+/** Waits at a rate limit. Undefined if too many documents are waiting already. */
 type Pace = (handle: Handle) => Promise<unknown> | undefined
 
 type Written = WrittenDocument<Fields> | WrittenDocument<Fields>[]
@@ -53,7 +53,7 @@ type Written = WrittenDocument<Fields> | WrittenDocument<Fields>[]
 const callsAtOnce = 256
 /** How long a write waits for the function or the schema of a later call, which may wait for it. */
 const patienceMs = 50
-/** So many documents wait at a rate limit, and try again this often. A flood is refused. */
+/** How many documents may wait at a rate limit, and their retry delay. Any more are refused. */
 const pacing = { lanes: 4, ms: 500 } as const
 
 class Call {
@@ -63,12 +63,12 @@ class Call {
   readonly inContext = captureContext()
   /** Undefined while the schema runs. */
   edit: Edit | ManyEdits | undefined
-  /** `sent`: it is a part of a write that has no answer yet. */
+  /** `sent`: the call is part of a write that has no answer yet. */
   state: 'waiting' | 'sent' | 'over' = 'waiting'
   readonly result: Promise<Written>
   private resolve!: (written: Written) => void
   private reject!: (error: unknown) => void
-  /** Called when it is over. */
+  /** Called when the call is over. */
   onOver: (() => void) | undefined
   /** Only for a call with many documents: takes over a lane in which it has become the first. */
   takeLane: ((id: string) => void) | undefined
@@ -91,7 +91,7 @@ class Call {
     signal.addEventListener('abort', this.onAbort)
   }
 
-  /** Needed while it waits for anything but a write that has its own time limit. */
+  /** The timer is needed while the call waits for anything but a write with its own time limit. */
   startTimer(): void {
     if (this.state === 'over') return
     const clock = timeoutClock(this.handle.core.clock)
@@ -128,7 +128,7 @@ class Call {
 }
 
 export class WriteOrder {
-  /** By space and collection. Only those with calls under way. */
+  /** The lanes by space and collection, only for collections with calls under way. */
   private readonly collections = new Map<string, Lanes>()
 
   add(handle: Handle, definition: Definition, edit: Soon<Edit | ManyEdits>, limits: Limits): Promise<Written> {
@@ -168,7 +168,7 @@ class Lanes {
   private readonly onIdle: () => void
   /** In order: a call that does not know its id yet, and all later ones. */
   private readonly arriving = new Set<Call>()
-  /** By id. */
+  /** The waiting calls, by document id. */
   private readonly lanes = new Map<string, Call[]>()
   /** How many lanes wait at a rate limit. */
   private paused = 0
@@ -390,7 +390,7 @@ class CallBatch implements Batch {
     this.stopTimers()
   }
 
-  /** Where the write has the time limit of a call, it knows better why it has failed. */
+  /** Stops the timers of calls with the write's deadline: the write reports a more exact error. */
   private stopTimers(): void {
     for (const call of this.calls) if (call.untilMs === this.untilMs) call.stopTimer()
   }
@@ -413,7 +413,7 @@ class CallBatch implements Batch {
 
   send(outcomes: readonly Outcome[], write: () => Soon<string | undefined>): Promise<string | undefined> {
     const calls = this.calls.filter((_, i) => i < outcomes.length && 'document' in outcomes[i]!)
-    // One that was aborted since it was planned has been told that it has no effect.
+    // A call that was aborted since it was planned has been told that it has no effect.
     if (calls.some(({ state }) => state === 'over')) return Promise.resolve(undefined)
     this.count = outcomes.length
     this.stopTimers()

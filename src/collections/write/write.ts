@@ -64,13 +64,13 @@ export interface WriteTarget extends RangeTarget {
   readonly totals: TotalsWriter | undefined
   /** @throws If the write has no more time to wait for the total with this name. */
   assertWaiting(total: string): void
-  /** It has waited for the check of a new unique index. @throws If it has no more time. */
+  /** Reports a wait for the check of a new unique index. @throws If the write has no more time. */
   hasWaited(ms: number): void
 }
 
 /** The edits that one write is for. */
 export interface Batch {
-  /** At least one, all of the same document. Those at the end may be left for another write. */
+  /** At least one edit, all of the same document. The last ones may be left for another write. */
   readonly edits: readonly Edit[]
   /** Waits for the app's code in the edit at this position. Undefined: it takes too long. */
   awaited?<T>(work: Promise<T>, position: number): Promise<{ readonly value: T } | undefined>
@@ -135,7 +135,7 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
   let seen = assumed(target, definition, id, isNew)
   const replica = seen === undefined ? target.replica?.() : undefined
   if (replica !== undefined) {
-    // The host confirms an error, too.
+    // The replica may be outdated, so an error found in it is confirmed at the host.
     const local = await look({ ...target, look: replica }, definition, id, []).catch(() => undefined)
     if (local !== undefined && collectionIn(local.known.catalog, definition.name) !== undefined) seen = local
   }
@@ -169,7 +169,7 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
       if (!target.looksFirst) {
         seen = await look(target, definition, id, [])
         isAssumed = false
-        // If it repeats an earlier insert, only the write itself can tell.
+        // Only the write itself can tell whether this call repeats an earlier insert.
         if (isNew && batch.edits.length === 1) seen = { ...seen, stored: undefined }
         continue
       }
@@ -211,7 +211,7 @@ export async function applyEdits(target: WriteTarget, definition: Definition, ba
     // An edit that was refused has no conditions here, but has to find the same entries again.
     const entries: Uint8Array[] = [...checks.slice(2).map(({ key }) => key), ...unseen]
     seen = await look(target, definition, id, batch.edits.length > 1 ? [...seen.keys, ...entries] : entries)
-    // Nothing was sent yet. If it repeats an earlier insert, only the write itself can tell.
+    // Nothing was sent yet. Only the write can tell whether this call repeats an earlier insert.
     if (isNew && unseen.length > 0 && !target.looksFirst && batch.edits.length === 1)
       seen = { ...seen, stored: undefined }
   }
@@ -361,13 +361,13 @@ export function formerOf(stored: StoredBytes, definition: Definition, isReplaced
   return (async () => documentOf(stored, definition))().catch(() => undefined)
 }
 
-/** Such a document keeps totals incomplete, so its removal cannot wait for them. */
+/** An unmigratable document keeps totals incomplete, so its removal cannot wait for them. */
 async function isUnmigratable(stored: StoredDocument | undefined, definition: Definition): Promise<boolean> {
   return stored !== undefined && (await formerOf(stored, definition, true)) === undefined
 }
 
 interface Looked extends Seen {
-  /** Of the entries. */
+  /** The keys of the entries. */
   readonly keys: readonly Uint8Array[]
 }
 

@@ -15,7 +15,7 @@ export function decodeArgument(bytes: Uint8Array): unknown {
 
 export const comparable = (value: unknown): unknown => (value instanceof Uint8Array ? keyText(value) : value)
 
-/** Longer bytes are content. */
+/** Longer byte arrays count as content, not as ids. */
 const idBytesMax = 64
 
 /** The values at every depth that may be ids. */

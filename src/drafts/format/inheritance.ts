@@ -32,7 +32,7 @@ export interface SharedIds {
 
 interface Begun extends DraftWrite {
   readonly write: () => Write
-  /** Of the new seed of its key. */
+  /** How much of the write goes into the new seed of its key. */
   detail?: number
 }
 
@@ -54,8 +54,8 @@ export class Inheritance {
   private plans = 0
 
   /**
-   * Call it before each run, when `defaults.earlier` is set.
-   * @returns Call it when the run has written everything. False: it has to be repeated.
+   * Call it before each run, when `defaults.earlier` is set. @returns A check to call after the
+   * run's last write. It returns false if the run must repeat.
    */
   begin(defaults: TransactionDefaults, shared?: SharedIds): () => boolean {
     const writes: Begun[] = []

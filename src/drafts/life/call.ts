@@ -22,7 +22,10 @@ import { KeptDefaults } from './kept-defaults.ts'
 import { isDecided } from './machine.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 
-/** What the database does for one of its drafts. One that never runs needs only the first two. */
+/**
+ * What the database does for one of its drafts. A draft that never runs needs only the first two
+ * methods.
+ */
 export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
@@ -62,27 +65,27 @@ export class Call implements Draft, Life {
   /** The argument, encoded. */
   readonly bytes: Uint8Array
   readonly defaults = new KeptDefaults()
-  /** Its mutator runs there. */
+  /** The async context in which the mutator runs. */
   readonly inContext: InContext
-  /** If the function of a transaction has made it. */
+  /** Set if the draft was made inside the function of a transaction. */
   inner: InnerCall | undefined
-  /** Resolves when the outbox has it, perhaps still without its base. */
+  /** Resolves when the outbox has the draft, perhaps still without its base. */
   added = this.kept
   /** For a built-in draft that this code can run: what it does to its document. */
   readonly edit: DraftTarget | undefined
   /** For a draft of another tab: the time when its base is stored, until that is read. */
   baseDueMs: number | undefined
-  /** Its base when it was decided. Previews of earlier states still run it. */
+  /** The draft's base when it was decided. Previews of earlier states still run the draft. */
   lastBase: Fields | undefined
 
   // What the page and its previews have seen.
-  /** The page had read its document before. */
+  /** The page had read the draft's document before the call. */
   isOnSeen = false
-  /** Its creator was on the screen, which the copy cannot correct. */
+  /** The draft's creator was on the screen, so a read of the local copy cannot overrule it. */
   isOnShown = false
   /** What the last preview of an insert or an app's mutator has created. `null`: a draft fails. */
   created: ReadonlySet<string> | null | undefined
-  /** Of the same preview. */
+  /** The checksums of the documents that the last preview has inserted. */
   inserted: Inserted = []
   /** What the last preview has created, even if it has failed or is under way. */
   attempted: ReadonlySet<string> | undefined
@@ -135,7 +138,7 @@ export class Call implements Draft, Life {
     this.kept.catch(() => {})
   }
 
-  /** A copy that the app has not seen. Undefined if it cannot be read. */
+  /** A fresh copy of the argument, which the app has not seen. Undefined if it is unreadable. */
   argument(): unknown {
     return readable(this.bytes)
   }
@@ -200,7 +203,7 @@ export class Call implements Draft, Life {
     if (!this.isDecided) this.reject(why ?? new HarmonyError('CLOSED', message))
   }
 
-  /** A function of its own, because views pass it on as a listener. */
+  /** A bound function, because views pass it on as a listener. */
   readonly dismiss = async (): Promise<void> => {
     if (this.state === 'kept' || this.state === 'sending')
       throw invalid(
@@ -228,7 +231,7 @@ export class Call implements Draft, Life {
   }
 }
 
-/** What cannot be read refuses the draft when it is sent, and must not keep the database closed. */
+/** An unreadable argument refuses the draft when it is sent. It must not make opening fail. */
 function readable(args: Uint8Array): unknown {
   try {
     return decodeArgument(args)

@@ -16,11 +16,11 @@ export interface Claim {
   /** The position of the document among those that the preview has inserted into its collection. */
   readonly at: number
   readonly count: number
-  /** Those documents. Of a long list, only this one. */
+  /** The checksums of those inserted documents. For a long list, only the claimed one's. */
   readonly previewed: Inserted
 }
 
-/** Each edit stores and sends them. */
+/** Limits the checksums in a claim, because each edit stores and sends them. */
 const previewedMax = 64
 const [collections, series, ids] = [2 ** 14, 2 ** 11, 2 ** 28]
 
@@ -29,7 +29,7 @@ const hashOf = (text: string, count: number): number => (crc32c(encodeText(text)
 /** Ids of one *series* differ only in what counts: their digits, and one or two last letters. */
 const seriesOf = (id: unknown): string => `${id}`.replace(/\d/g, '').replace(/(^|[^a-z])[a-z]{1,2}$/i, '$1')
 
-/** From its upper bits down, it stands for the collection, the series and the id. */
+/** From the upper bits down, the checksum has hashes of the collection, the series and the id. */
 export const checksumOf = ({ collection, id }: DocumentRef): number =>
   (hashOf(collection, collections) * series + hashOf(seriesOf(id), series)) * ids + hashOf(`${typeof id} ${id}`, ids)
 

@@ -55,7 +55,7 @@ export class KeptDefaults {
     return this.values.list
   }
 
-  /** What only the sender has drawn is never stored. */
+  /** Whether a preview has used these defaults. Those that only the sender draws are not stored. */
   get wereShown(): boolean {
     return this.saving !== undefined || this.written !== undefined || this.stored.revision > 0
   }
@@ -65,9 +65,9 @@ export class KeptDefaults {
   }
 
   /**
-   * Gives them to a run. Call the result if the run succeeds: it takes in what the run has drawn.
-   * It returns false if the run has to be repeated, with the same `inheritance`: it has broken D22,
-   * or another run has drawn something else first.
+   * Gives the defaults to a run. Call the result if the run succeeds: it takes in what the run has
+   * drawn. It returns false if the run has to be repeated, with the same `inheritance`: it has
+   * broken D22, or another run has drawn something else first.
    */
   lend(defaults: TransactionDefaults, inheritance: Inheritance, shared?: SharedIds): () => boolean {
     const lent = this.values
@@ -127,7 +127,7 @@ export class KeptDefaults {
 }
 
 export function decodeDefaults(bytes: Uint8Array): { values: Values; base: KeptBase } {
-  // What cannot be read is drawn again: that must not keep the draft from being sent.
+  // Unreadable defaults are drawn again, so that they do not keep the draft from being sent.
   const decoded = decodeValue(bytes)
   const entries: (FilledDefaults & { base?: KeptBase })[] =
     decoded.ok && Array.isArray(decoded.value) ? decoded.value : []
@@ -136,7 +136,7 @@ export function decodeDefaults(bytes: Uint8Array): { values: Values; base: KeptB
   return { values, base }
 }
 
-/** Undefined if one cannot be stored. Its document cannot either, so the run fails. */
+/** Undefined if a default cannot be encoded. Its document cannot be either, so the run fails. */
 function valuesOf(list: readonly FilledDefaults[]): Values | undefined {
   try {
     return list.length === 0 ? none : { list, bytes: encodeValue(list) }

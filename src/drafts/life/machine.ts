@@ -94,7 +94,7 @@ export interface Ahead {
 
 type View<D extends Life = Life> = Readonly<State<D>>
 
-/** An open form, or another tab, may still use what has left the screen. */
+/** Limits the remembered outcomes and lost ids, which an open form or another tab may still use. */
 const rememberedMax = 10_000
 
 export const absent = (reason: string): Refusal => ({ reason, cause: new HarmonyError('ABSENT', reason) })
@@ -238,7 +238,7 @@ export function dependentsOf(
   })
 }
 
-/** Whether it is true of the dependents, too. Those may have been committed with their creator. */
+/** Whether a refusal also holds for dependents, which may have committed with their creator. */
 const isShared = ({ cause, isOfOutbox }: Refusal): boolean =>
   isOfOutbox === true || isHarmonyError(cause, 'COMMIT_UNKNOWN')
 
@@ -427,7 +427,7 @@ class Turn<D extends Life> {
     this.keep(draft)
     if (draft.phase.type !== 'storing') return
     draft.phase = { type: 'queued' }
-    // It may depend on a draft that was decided before the outbox had this one.
+    // The draft may depend on one that was decided before this one was stored.
     if (doomOf(this.state, draft) !== undefined) this.state.suspects.add(draft)
   }
 
@@ -440,7 +440,7 @@ class Turn<D extends Life> {
     this.keep(draft)
   }
 
-  /** D18 */
+  /** Reports the draft as kept once it is stored and its base and creator are recorded (D18). */
   private keep(draft: D): void {
     if (draft.stored !== undefined && draft.base === 'recorded' && draft.creator === 'recorded')
       this.effects.push({ type: 'kept', draft })
@@ -463,7 +463,7 @@ class Turn<D extends Life> {
 
   private onAuthorLate(draft: D): void {
     const { state } = this
-    // Its author has had no chance while offline, so the time begins anew.
+    // The author could not send the draft while offline, so its time starts again.
     draft.runner = 'author'
     if (isDecided(draft) || isCutOff(state)) return
     for (const one of state.ofApp) if (one.author?.handle === draft.author!.handle) one.runner = 'any'
@@ -524,7 +524,7 @@ class Turn<D extends Life> {
       if (outcome.version > version) version = outcome.version
     }
     if (drafts.length === 0) return
-    // A successor may be newer than their sending, or their sender a tab of release 0.3.
+    // A successor may have been made after these were sent, or a tab of 0.3 may have sent them.
     this.passBasesOn(drafts)
     for (const draft of drafts) this.leave(draft)
     this.effects.push({ type: 'show', drafts, version, isReadable })
@@ -608,7 +608,7 @@ class Turn<D extends Life> {
     if (drafts.length > 0 && this.state.database === 'open') this.effects.push({ type: 'await news', drafts })
   }
 
-  /** The tab that has decided them may have ended before it could say so. The read may fail. */
+  /** The tab that decided these drafts may have ended before announcing it. The read may fail. */
   private onNewsLate(drafts: readonly D[]): void {
     if (drafts.length > 0) this.effects.push({ type: 'read again' }, { type: 'await news', drafts })
   }

@@ -19,7 +19,7 @@ export interface Refusal {
   /** Undefined if the refusal comes from the outbox, which has only its `code`. */
   readonly cause: unknown
   readonly code?: string | undefined
-  /** With it, the sender first tries to renumber the draft. No later one has left. */
+  /** If set, the sender first tries to renumber the draft. No later draft has been sent. */
   readonly watermark?: number | undefined
   /** No draft of this outbox can be committed. */
   readonly isOfOutbox?: boolean
@@ -42,13 +42,13 @@ export interface Target extends DocumentRef {
 /** An id that a schema has drawn for a preview, and the document in which it was shown. */
 export interface ShownId extends DocumentRef {
   readonly value: unknown
-  /** Among the `names` of a draft that names it. */
+  /** How the id appears in the `names` of a draft that refers to it. */
   readonly name: unknown
-  /** No argument has it by chance, and no other document can get it. */
+  /** The id cannot be in an argument by chance, and no other document can get it. */
   readonly isUnique: boolean
-  /** The host cannot derive it, and draws another one. */
+  /** The host cannot derive the id, and draws another one. */
   readonly isDrawnAgain: boolean
-  /** A host of 0.4 may give it to another document. These checksums of fields tell which it is. */
+  /** A host of 0.4 may give the id to another document. These field checksums identify ours. */
   readonly parts: readonly number[] | undefined
 }
 
@@ -68,11 +68,11 @@ export interface QueryWrite {
 /** The record of one draft. Once it is listed, only `step` assigns to these fields. */
 export interface Life {
   readonly id: string
-  /** It was made through this database, so no other tab has shown it before. */
+  /** The draft was made through this database, so no other tab has shown it before. */
   readonly isOwn: boolean
-  /** It calls a mutator of the app, which may write any document. */
+  /** The draft calls a mutator of the app, which may write any document. */
   readonly isOfApp: boolean
-  /** This tab has its mutator, or a host to which it can name that. */
+  /** This tab has the draft's mutator, or a host that it can ask to run it. */
   readonly isSendable: boolean
   readonly target: Target | undefined
   /** The ids of the drafts that may have created its document (`record/creators.ts`). */
@@ -83,15 +83,15 @@ export interface Life {
   readonly names: ReadonlySet<unknown>
   readonly shownIds: readonly ShownId[]
   readonly wouldBeRefused: object | undefined
-  /** Undefined until it is durable. */
+  /** Undefined until the draft is durable. */
   stored: StoredDraft | undefined
   phase: Phase
-  /** Both are recorded while the draft goes through its phases, so that it need not wait. */
+  /** Base and creator are recorded while the draft goes through its phases, so it need not wait. */
   base: 'reading' | 'recorded'
   creator: 'likely' | 'checked' | 'recorded'
-  /** Those that were running when it was made, and might select what it writes (K31). */
+  /** The writes by query that ran when the draft was made, and might select its writes (K31). */
   after: readonly QueryWrite[]
-  /** D31. `awaited`: it is the draft's turn, and its author's time runs. */
+  /** Who may run the draft (D31). `awaited`: it is next, and its author's time is running. */
   runner: 'author' | 'awaited' | 'any'
   /** A refusal that perhaps only this tab can know, and how far its write to the outbox is. */
   veto: { readonly refusal: Refusal; readonly write: 'due' | 'running' | 'failed' } | undefined
@@ -147,7 +147,7 @@ export class State<D extends Life> {
   readonly ofApp = new Set<D>()
   /** The own drafts that may need a veto, until that is ruled out or stored. */
   readonly suspects = new Set<D>()
-  /** Other tabs have decided these, and this one does not know how, or cannot read that yet. */
+  /** Drafts that other tabs have decided, with an outcome that is unknown or unreadable here. */
   readonly unclear = new Set<D>()
   /** How many drafts have a creator that is only likely, and how many lookups of ids run. */
   unsettled = 0
@@ -156,14 +156,14 @@ export class State<D extends Life> {
   seenUpTo = 0
   /** What has become of the last drafts that are no longer listed, if later ones may ask. */
   readonly past = new Map<string, 'failed' | Commit>()
-  /** By their names. An id counts as lost while it is looked up. */
+  /** The lost ids, by `ShownId.name`. An id counts as lost while it is looked up. */
   readonly lostIds = new Map<unknown, { readonly id: ShownId; readonly isSure: boolean }>()
 }
 
 export type Input<D> =
   /** The app has called `db.mutate` or `db.draft`. */
   | { readonly type: 'made'; readonly draft: D }
-  /** The outbox has this draft. `heard`: it had, so that may be outdated. */
+  /** The outbox has this draft. `heard`: the report may be outdated. */
   | { readonly type: 'read' | 'heard'; readonly draft: D; readonly stored: StoredDraft }
   | { readonly type: 'not stored'; readonly draft: D; readonly refusal: Refusal }
   | { readonly type: 'base recorded' | 'creator checked' | 'creator recorded'; readonly drafts: Iterable<D> }
@@ -181,13 +181,13 @@ export type Input<D> =
   /** `decided`: the outbox has stored these outcomes. */
   | { readonly type: 'answered' | 'decided'; readonly decisions: readonly Decision[] }
   | { readonly type: 'committed elsewhere'; readonly commits: readonly (Commit & { readonly id: string })[] }
-  /** It has left the outbox without a commit: it was withdrawn, or dismissed. */
+  /** The draft has left the outbox without a commit: it was withdrawn, or dismissed. */
   | { readonly type: 'dropped'; readonly id: string }
-  /** The sender has found that they no longer wait in the outbox. */
+  /** The sender has found that these drafts no longer wait in the outbox. */
   | { readonly type: 'not found'; readonly drafts: readonly D[] }
   /** The time of the effect `await news` is over. */
   | { readonly type: 'news late'; readonly drafts: readonly D[] }
-  /** They have left the outbox while this tab could not hear that. */
+  /** These drafts have left the outbox while this tab could not receive messages. */
   | { readonly type: 'missed'; readonly drafts: readonly D[] }
   /** `found` is undefined if the read has failed. */
   | { readonly type: 'traced'; readonly drafts: readonly D[]; readonly found: Trace | undefined }
@@ -209,7 +209,7 @@ export interface Trace extends Watermark {
 export type Effect<D> =
   /** `listed`: the draft is new here. `numbered`: it has got its serial, or another one. */
   | { readonly type: 'listed' | 'numbered' | 'kept' | 'sending'; readonly draft: D }
-  /** It is no longer undecided. */
+  /** The draft is no longer undecided. */
   | { readonly type: 'left'; readonly draft: D }
   /** D18. `run` has the drafts of one document, with those that leave. */
   | { readonly type: 'pass base on'; readonly drafts: readonly D[]; readonly run: readonly D[] }

@@ -1,12 +1,12 @@
 /**
- * Who has made the draft of an app's mutator, as `StoredDraft.author` has it:
+ * The author of the draft of an app's mutator, as `StoredDraft.author` has it:
  *
  *   text handle | the declared fields (`collections/schema/declared-fields.ts`), to the end
  */
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 
 export interface Author {
-  /** Another text for each call of `openDatabase`. */
+  /** Unique to each call of `openDatabase`. */
   readonly handle: string
   readonly fields: Uint8Array
 }

@@ -28,7 +28,7 @@ interface Loaded {
   next: number
   /** See `Outbox.attempted`. */
   attempted: number
-  /** What is before this offset is out of date. */
+  /** The records before this offset are out of date. */
   from: number
   /** Size of the drafts. */
   liveBytes: number
@@ -60,7 +60,7 @@ export async function openFileOutbox(
 
 class FileOutbox implements Outbox {
   id: Uint8Array = new Uint8Array(0)
-  /** This process is the only user. */
+  /** Never called: this process is the only user of the file. */
   onChange = (): void => {}
   private readonly readFile: () => Promise<Loaded>
   private readonly turns: Turns | undefined
@@ -340,7 +340,7 @@ function append(file: LogFile, records: readonly OutboxRecord[]): void {
 }
 
 const sync = (file: LogFile): Promise<void> => settled(done => file.sync(done))
-/** A file that has failed reports that again, which changes nothing. */
+/** Ignores errors, because closing a failed file only repeats its error. */
 const closeFile = (file: LogFile): Promise<void> => settled(done => file.close(done)).catch(() => {})
 
 const settled = (run: (done: Done) => void): Promise<void> =>

@@ -25,7 +25,7 @@
  *       the last draft first, so that their order is right after each change.
  */
 
-/** In place of the name of a mutator: only those with the key can read it. */
+/** Stored as the mutator's name in an encrypted draft, whose real name needs the key. */
 export const hiddenName = '(encrypted)'
 
 /** A call of a mutator, as it is stored. */
@@ -35,7 +35,7 @@ export interface StoredDraft {
   readonly mutator: string
   /** Encoded as a value. */
   readonly args: Uint8Array
-  /** Why it was refused; undefined if it is undecided. */
+  /** Why the draft was refused; undefined if it is undecided. */
   readonly reason: string | undefined
   /** The code of the error that refused it. Release 0.2 stores none. */
   readonly code?: string | undefined
@@ -49,7 +49,7 @@ export interface StoredDraft {
 
 /** What schemas have filled into the documents of a draft (`life/kept-defaults.ts`). */
 export interface StoredDefaults {
-  /** From 1. */
+  /** Counts from 1. */
   readonly revision: number
   readonly bytes: Uint8Array
 }
@@ -75,9 +75,9 @@ export interface Openings {
 export type OutboxChange =
   | { readonly type: 'added'; readonly draft: StoredDraft }
   | { readonly type: 'refused'; readonly draft: StoredDraft }
-  /** A tab of 0.3 takes it for `added`, and ignores it for a draft that it knows. */
+  /** A tab of 0.3 treats this change as `added`, and ignores it for a draft that it knows. */
   | { readonly type: 'renumbered'; readonly draft: StoredDraft }
-  /** `version` is that of its commit. Undefined: it was dismissed. */
+  /** `version` is that of the draft's commit. Undefined: the draft was dismissed. */
   | {
       readonly type: 'removed'
       readonly id: string
@@ -101,7 +101,7 @@ export interface Outbox {
   renumber(from: number, after: number): Promise<readonly StoredDraft[]>
   keepDefaults(draft: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined>
   refuse(draft: StoredDraft, reason: string, code?: string): Promise<void>
-  /** @param version Undefined: it is dismissed. The rest is for other users of the outbox. */
+  /** @param version Undefined for a dismissal. The other parameters are for other users. */
   remove(
     draft: StoredDraft,
     version: string | undefined,

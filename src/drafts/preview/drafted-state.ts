@@ -45,7 +45,7 @@ export interface Below extends Pick<Data, 'hasLoaded'> {
 export interface CommittedState {
   readonly core: Pick<Data, 'clock' | 'statusSnapshot'>
   readonly below: Below
-  /** Has to be retained as long as it is read. */
+  /** The caller must retain this snapshot while it is read. */
   readonly snapshot: CoreSnapshot
 }
 
@@ -59,7 +59,7 @@ export class DraftedState implements TransactionCore {
   readonly writes: OwnWrites
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined
-  /** Reads below that have no answer yet. */
+  /** The number of pending reads of the committed rows. */
   unanswered = 0
   readonly snapshot: () => CoreSnapshot
   private readonly core: CommittedState['core']
@@ -119,7 +119,7 @@ export class DraftedState implements TransactionCore {
       const op = own[i]
       const key = op?.key ?? given.slice()
       trace.keys.push({ key, value: op === undefined ? valueAt(reader) : writtenBy(op), isStored: op === undefined })
-      // Not if the read fails: what is closed to a guest cannot be watched either.
+      // A failed read adds no range: a guest cannot watch keys that it may not read.
       if (op === undefined) trace.ranges.push({ from: key, to: keySuccessor(key) })
     }
     return entries

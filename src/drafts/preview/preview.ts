@@ -66,7 +66,7 @@ export const groundOf = (core: Data, snapshot: CoreSnapshot): Ground => ({
 
 /** The page waits for the drafts, so one that takes longer is not shown. */
 const runMs = 2000
-/** Errors that say nothing of the draft. A frame without it would step back. */
+/** Errors of the store, not of the draft. Omitting the draft for them would undo it on screen. */
 const ofTheStore: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'CLOSED', 'STORAGE_LOST']
 /** A mutator that awaits only its transaction ends this soon after it. */
 const endMs = 500
@@ -75,7 +75,7 @@ const endMs = 500
 interface Step {
   readonly call: Call
   readonly trace: Trace
-  /** None if it has failed. */
+  /** Empty if the run has failed. */
   readonly ops: readonly CoreOp[]
   readonly refusal?: DraftRefusal | undefined
   /** The names of the documents that an insert or a mutator has created. */
@@ -295,7 +295,7 @@ export class Preview {
       return this.run(call, host, retries, record)
     if (!call.defaults.isSaved) {
       const saving = host.saveDefaults(call)
-      // Another tab may have shown others already. The screen does not wait for a draft made here.
+      // Another tab may have shown other defaults. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
     if (ops.length === 0) return { call, trace, ops, refusal, era }

@@ -9,9 +9,9 @@ import type { CorePage, CoreScan } from '../../core-ports/ports.ts'
 
 export interface ReadKey {
   readonly key: Uint8Array
-  /** Undefined: it was absent. */
+  /** Undefined if the key was absent. */
   readonly value: Uint8Array | undefined
-  /** It came from the database, and not from an earlier draft. */
+  /** The value came from the database, and not from an earlier draft. */
   readonly isStored: boolean
 }
 
@@ -31,9 +31,9 @@ export class Trace {
   readonly assumed: Uint8Array[] = []
   readonly keys: ReadKey[] = []
   readonly pages: ReadPage[] = []
-  /** The parts of the database that it depends on. */
+  /** The key ranges that the run depends on. */
   readonly ranges: ByteRange[] = []
-  /** In which states it can be used again: a read that failed cannot be compared. */
+  /** The states in which the run can be reused. A read that failed cannot be compared. */
   reach: 'any state' | 'this state' | 'none' = 'any state'
 
   /** Call it if the outcome may change once an unknown row is known, even as absent. */

@@ -22,13 +22,13 @@ import { Passes } from './passes.ts'
 /** A member whose replica is not whole reads from its host, which may be away. */
 const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
 
-/** A tab has stored the base of its draft after this time, unless it was closed first. */
+/** The time within which a tab stores the base of its draft, unless it is closed first. */
 const storedMs = local.timeoutMs + 200
 
 /** A draft is kept all the same if its base cannot be read. */
 const unknown = (): undefined => undefined
 
-/** No base with such a Blob can be stored, and its reading may fail. */
+/** A base with an unread Blob cannot be stored, and reading the Blob may fail. */
 const hasUnreadBlob = (call: Call): boolean => gapsIn(call.bytes) !== undefined
 
 /** Whether this code has to migrate the draft. */
@@ -40,7 +40,7 @@ type Run = readonly Call[]
 const inVersionOf = ({ edit }: Call, ofDocument: readonly Call[] = []): Run =>
   edit === undefined ? [] : ofDocument.filter(one => one.edit?.document === edit.document)
 
-/** The last one of each version. */
+/** The last draft of each schema version. */
 const lastsOf = (ofDocument: readonly Call[]): Call[] => [
   ...new Map(ofDocument.map(call => [call.edit?.document, call])).values(),
 ]
@@ -107,7 +107,7 @@ export class Bases {
     return this.completing
   }
 
-  /** A preview would have to guess the base, which is about to come. */
+  /** Whether previews should wait for the draft's base, which another tab is about to store. */
   isAwaited(call: Call): boolean {
     return call.baseDueMs !== undefined && isOld(call) && this.baseOf(call) === undefined
   }
@@ -268,7 +268,7 @@ export class Bases {
     return this.host.saveDefaults(call)
   }
 
-  /** The runs of these drafts. */
+  /** The runs (see `Run`) that contain these drafts. */
   private runs(calls: Iterable<Call>): Run[] {
     return [...byDocument(this.life.state, calls)]
       .flatMap(([all, own]) => lastsOf(own).map(call => inVersionOf(call, all)))

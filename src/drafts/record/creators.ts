@@ -68,7 +68,7 @@ export class Creators {
     return { ...argument, creators: creators.map(({ id }) => id), ...(claim && { claim }) }
   }
 
-  /** D30. An id that a schema has drawn needs none (D23). */
+  /** The claim for an edit (D30). An id that a schema has drawn needs no claim (D23). */
   private claimOn(creator: Call, target: Target) {
     if (!creator.isOfApp || creator.defaults.some(value => value === target.id)) return undefined
     const all = [...this.life.state.ofApp]
@@ -87,7 +87,7 @@ export class Creators {
     if (shown !== undefined) return [shown]
     const mutator = this.mutatorOf(target, [...this.life.state.ofApp])
     const origin = this.originOf(target)
-    // A double click, or an undo: it means the document that the delete has meant.
+    // A double click, or an undo: the draft targets the same document as the delete.
     const meant = origin?.write === 'delete' && origin.draft.wouldBeRefused === undefined ? origin.draft.creators : []
     if (mutator === undefined && meant.length > 0)
       return [...this.life.state.undecided.all.filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
@@ -95,7 +95,7 @@ export class Creators {
       return mutator === undefined ? this.possible(target, origin !== undefined) : [mutator]
     if (mutator !== undefined && !origin.isDeleted) return [mutator]
     const { draft: call, write, isDeleted } = origin
-    // The first put would have replaced any document, so the second one means no less.
+    // The first put would have replaced any document, so the second one needs no creator either.
     if (write === 'put' && target.write === 'put') return []
     return (!isDeleted && this.isKnown(target, call)) || call.wouldBeRefused !== undefined ? [] : [call]
   }
@@ -193,7 +193,7 @@ export class Creators {
     return among.filter(({ created }) => created?.has(name)).at(-1)
   }
 
-  /** Call it when they have run. One that only the host has is still without an outcome. */
+  /** Call it after the mutators have run. A mutator that only the host has is still unresolved. */
   private foundAmong(mutators: readonly Call[], target: Target): string[] {
     const mutator = this.mutatorOf(target, mutators)
     if (mutator !== undefined) return [mutator.id]

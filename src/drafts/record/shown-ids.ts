@@ -19,7 +19,7 @@ export class ShownIds {
   private readonly life: Machine<Call>
   private readonly documents: DeviceDocuments
   private readonly elsewhere: DraftsElsewhere | undefined
-  /** The collections of which the app has heard that they lose ids. */
+  /** The collections whose lost ids have been reported to the app. */
   private readonly reported = new Set<string>()
   /** Resolves when the lookups so far have ended. Never rejects. */
   settled: Promise<unknown> = Promise.resolve()

@@ -34,11 +34,11 @@ import { Slices } from './slices.ts'
 
 export interface PreviewFrame extends Frame<Call> {
   readonly preview: Preview
-  /** The newest optimistic edit that it contains. */
+  /** The number of the newest optimistic edit that the frame contains. */
   readonly sequence: number
   /** As `Frames.draftChanges`. */
   readonly draftChanges: number
-  /** A guest's drafts that it cannot show before their rows have come from the host. */
+  /** A guest's drafts that the frame cannot show until their rows arrive from the host. */
   readonly loading: readonly Call[]
 }
 
@@ -65,7 +65,7 @@ export class Driver {
   private readonly core: Backend
   private readonly host: PreviewHost
   private readonly page: PageSide
-  /** The first one is being handled. Effects may cause more. */
+  /** The input queue. Its first input is being handled, and effects may add more. */
   private readonly inputs: Input<Call, PreviewFrame>[] = []
   /** The drafts of one microtask are one input, and so one frame. */
   private changed: { readonly changes: Map<Call, DraftChange>; isUrgent: boolean } | undefined
@@ -100,7 +100,7 @@ export class Driver {
     return elsewhere && `${elsewhere.who().id} ${elsewhere.isOwner?.()}`
   }
 
-  /** For the snapshot that the head has reached, if there is one. */
+  /** The loader for the snapshot that the head has reached, if there is one. */
   get loader(): Loader | undefined {
     const { core, state } = this
     const { pin } = state

@@ -37,7 +37,7 @@ interface Lacking {
   load: number | 'running' | 'done' | 'denied'
 }
 
-/** So many results that have ended are loaded again after a gap in the feed. */
+/** How many ended results are loaded again after a gap in the feed. */
 const recentMax = 32
 
 export class GuestResults {
@@ -60,7 +60,7 @@ export class GuestResults {
     return want
   }
 
-  /** Their ranges are not known, so any frame may change them. */
+  /** The results to read again for any frame, because their ranges are not known. */
   get due(): LiveQuery[] {
     return [...this.lacking.keys()].filter(query => !this.isLoading(query))
   }
@@ -69,7 +69,7 @@ export class GuestResults {
     return this.whole.has(query)
   }
 
-  /** It is blocked, and the host is about to send its rows. */
+  /** Whether the result is blocked, and the host is about to send its rows. */
   isLoading(query: LiveQuery): boolean {
     const { outcome, load } = this.lacking.get(query) ?? {}
     return (outcome === 'unread' || outcome === 'blocked') && load !== 'denied' && this.host.isOnline()

@@ -26,7 +26,7 @@ export const rangeOfKey = (key: Uint8Array): ByteRange => ({ from: key, to: keyS
 const rangesOf = (lack: Lack): readonly ByteRange[] =>
   'keys' in lack ? lack.keys.map(rangeOfKey) : [coveredBy(lack, noPage)]
 
-/** The name of its denial. That of one key is the key as text. */
+/** The key under which a denial of this read is kept. For a single key, that key as text. */
 export const nameOf = (lack: Lack): string =>
   'keys' in lack
     ? lack.keys.map(keyText).join('\u0100')
@@ -114,17 +114,17 @@ export class DraftReads extends KnownReads {
 export interface ResultOptions {
   /** Loads rows from the host. Undefined: the read must not wait. */
   readonly fetch?: ((lack: Lack) => Promise<void>) | undefined
-  /** It goes on with the known rows. */
+  /** The read may go on with only the known rows. */
   readonly isLenient?: boolean
-  /** It has no value yet, so it can wait for a right. */
+  /** The result has no value yet, so it can wait for a draft to give it read access. */
   readonly isNew?: boolean
 }
 
 /** One read of one result. */
 export class ResultReads extends KnownReads {
-  /** `partial`: it has taken unknown rows for absent. */
+  /** `partial`: the read has treated unknown rows as absent. */
   outcome: 'whole' | 'partial' | 'blocked' = 'whole'
-  /** The host can tell more. */
+  /** The read lacks rows that the host can supply. */
   wantsLoad = false
   private readonly options: ResultOptions
 

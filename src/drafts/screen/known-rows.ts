@@ -15,13 +15,13 @@ import { systemRows } from '../../raft-group/system-rows.ts'
 export interface Row {
   readonly key: Uint8Array
   readonly version: number
-  /** Undefined: only its key was read. */
+  /** Undefined if only the row's key was read. */
   readonly value: Uint8Array | undefined
 }
 
 /** Why a read is not sent to the host again. */
 export interface Denial {
-  /** Undefined: only drafts do without the answer. */
+  /** The host's error. If undefined, the denial applies only to drafts. */
   readonly error?: unknown
   /** Whether a draft still waits that may give the guest this right, or write this key. */
   readonly mayEnd?: () => boolean
@@ -44,7 +44,7 @@ export interface KnownOptions {
 interface Span {
   readonly from: string
   readonly to: string
-  /** Greater for a later use. */
+  /** When the span was last used, as a counter. */
   readonly used: number
 }
 
@@ -54,7 +54,7 @@ const catalogText = keyText(catalogKey)
 const behindAll = '\uffff'
 /** No host stores rows of the collections that drafts create (`withProvisional`). */
 const provisional = spanOf({ from: Uint8Array.of(collectionsTag, 0xf0), to: Uint8Array.of(collectionsTag + 1) })
-/** By revision. Each draft asks again. */
+/** Caches the answers of `covers` by revision, because each draft asks again. */
 const covered = new WeakMap<object, Map<string, boolean>>()
 const denialsMax = 10_000
 /** What the objects of a row or a span take on the heap. */
@@ -65,16 +65,16 @@ const sizeOf = (row: Row | undefined): number =>
 export class KnownRows {
   /** Another object after each change. */
   revision: object = {}
-  /** By the known catalog. */
+  /** The row layout according to the known catalog. */
   layout: RowLayout | undefined
   private readonly options: KnownOptions
   private rows = new Map<string, Row>()
-  /** Those of `rows`, in order. */
+  /** The keys of `rows`, in order. */
   private keys: string[] = []
   private rowBytes = 0
-  /** A key in them is present or absent. */
+  /** The spans in which each key is known to be present or absent. */
   private known: Span[] = [provisional]
-  /** They cover `known`. A key in them becomes known when a commit writes it. */
+  /** The watched spans, which cover `known`. A commit makes the keys it writes there known. */
   private regions: Span[] = []
   private asRanges: RangeSet | undefined
   private denials = new Map<string, Denial>()
@@ -91,13 +91,13 @@ export class KnownRows {
     return Object.assign(new KnownRows(this.options), this, own, { denials: new Map(denials) })
   }
 
-  /** Null: it is absent. Undefined: it is unknown. */
+  /** Null if the key is absent, undefined if it is unknown. */
   get(key: Uint8Array): Row | null | undefined {
     const text = keyText(key)
     return this.rows.get(text) ?? (spanAt(this.known, text) && null)
   }
 
-  /** Whether a range is known, and for one of an index also its documents. A count lacks those. */
+  /** Whether a range is known, and for an index range also its documents, which a count omits. */
   covers(range: ByteRange): boolean {
     const { from, to } = spanOf(range)
     if (to > (spanAt(this.known, from)?.to ?? from)) return false
@@ -126,7 +126,7 @@ export class KnownRows {
     return { rows: keys.map(key => this.rows.get(key)!), done }
   }
 
-  /** In another history it may name another catalog, so no write must rely on it. */
+  /** In another history the version may name another catalog, so no write must rely on it. */
   forgetCatalogVersion(): void {
     const row = this.rows.get(catalogText)
     if (row !== undefined) this.rows.set(catalogText, { ...row, version: 0 })

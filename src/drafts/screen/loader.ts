@@ -45,13 +45,13 @@ export class Loader {
     if (this.aborts === undefined) throw expired()
   }
 
-  /** On a silent line, no answer and no error would end the fetches. */
+  /** Aborts the fetches in flight, which would never end on a silent connection. */
   end(): void {
     for (const abort of this.aborts ?? []) abort(expired())
     this.aborts = undefined
   }
 
-  /** No row becomes known before the watermark, without which no draft could run on it. */
+  /** Loads the watermark. It must be known before any other row, or no draft could run on them. */
   watermark(): Promise<void> {
     const { known, watermark, onRows } = this.options
     if (known.get(watermark) !== undefined) return Promise.resolve()

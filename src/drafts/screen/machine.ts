@@ -49,7 +49,7 @@ export interface Origin {
   readonly guest?: {
     /** As `Data.timeline`. */
     readonly timeline?: string | undefined
-    /** Changes with what the rules let it read. */
+    /** Changes when the rules change what the guest may read. */
     readonly rights: number
     /** Another number for each connection. Undefined while there is none. */
     readonly connection: number | undefined
@@ -80,7 +80,7 @@ export interface Frame<D> {
 export interface Pinned {
   readonly snapshot: CoreSnapshot
   readonly version: number
-  /** It serves the wants up to this version. */
+  /** The snapshot serves each `Want` up to this version. */
   readonly seen: number
   /** The watermark, if the feed may report it later than its commit (a host of 0.4). */
   readonly ops: readonly CoreOp[]
@@ -88,9 +88,9 @@ export interface Pinned {
 
 /** Results or drafts of a guest lack rows. */
 export interface Want {
-  /** No snapshot older than this will do. Undefined: they are all being loaded. */
+  /** The oldest snapshot version that will do. Undefined: all missing rows are being loaded. */
   readonly seen: number | undefined
-  /** A result on the screen takes them for absent. */
+  /** A result on the screen treats the missing rows as absent. */
   readonly isShown: boolean
 }
 
@@ -117,7 +117,7 @@ type Feed =
       queue: readonly CoreBatch[]
       /** No commit up to this version is still to come. */
       through: number
-      /** Nor one of the page's writes up to this one. */
+      /** No write of the page up to this number is still to come. */
       write: number
       /** What an answer without commits will prove. Undefined: the pull was not flushed. */
       flushed: { readonly version: number; readonly write: number } | undefined
@@ -146,16 +146,16 @@ export interface State<D, F> {
   base: Base
   /** A guest's next base. The feed and the loads go there, while the screen stays on `base`. */
   replacement: { readonly base: Base; stage: 'wanted' | 'loading' | 'whole' } | undefined
-  /** With the version of each commit, or `undecided`. */
+  /** The drafts, each with the version of its commit, or `undecided`. */
   readonly drafts: Map<D, number>
-  /** The last one that was published, and the ticket of its run. */
+  /** The last published frame, and the ticket of its run. */
   frame: { readonly value: F; readonly ticket: number } | undefined
   /** When the drafts have to run again. `soon`: after the rest. */
   rerun: 'no' | 'soon' | 'now'
   page: { readonly type: Page; readonly ticket: number }
   /** What the results depend on. Undefined until they have read this base. */
   ranges: RangeSet | undefined
-  /** The same with the reads of the drafts. */
+  /** `ranges` plus the reads of the drafts. */
   inUse: RangeSet
   want: Want | undefined
   /** After so many round trips, a load yields. */
@@ -200,7 +200,7 @@ export type LoadScope = 'lacking' | 'in use' | 'recent'
 export type Effect<D> =
   | { readonly type: 'pin' | 'pull'; readonly ticket: number }
   | { readonly type: 'release'; readonly snapshot: CoreSnapshot }
-  /** It takes the place of the former watch. */
+  /** Replaces the former watch. */
   | { readonly type: 'watch'; readonly ticket: number; readonly ranges: RangeSet; readonly since: number }
   | { readonly type: 'flush' | 'unwatch' }
   | {
@@ -225,7 +225,7 @@ export type Effect<D> =
 
 /** Drafts that take longer than this to run are not run after each commit. */
 const quickMs = 20
-/** The pause between two runs of those, in relation to the time that one takes. */
+/** The pause between two slow runs, as a multiple of the time that one takes. */
 const restFactor = 3
 const roundsAtFirst = 8
 const backoffMs = 200
@@ -320,7 +320,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
     this.grant()
     if (this.isPinSpent) {
       this.dropPin()
-      // Newer commits have waited for that.
+      // Newer commits have waited for the snapshot's release.
       this.advance()
     }
     if (this.isLoadedGuest && this.isRunDue) this.present([])
@@ -445,7 +445,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
     this.backOff()
   }
 
-  /** No commits lead from the base to the present. */
+  /** Handles a gap in the feed: no commits lead from the base to the present. */
   private onGap(): void {
     const { state } = this
     if (!this.isLoadedGuest) return this.clear()
@@ -571,7 +571,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
     const { state } = this
     const { version, known } = headOf(state)
     if (version === undefined || state.pin.type === 'backoff' || state.feed.type === 'opening') return
-    // Until then, more ranges are to come.
+    // Do not watch yet while more ranges are to come.
     if (known === undefined ? state.ranges === undefined : state.pin.type === 'reached') return
     if (this.isWatched) return
     const [ticket, ranges] = [++state.tickets, this.needed]

@@ -18,7 +18,7 @@ interface FieldEdit {
   readonly value: unknown
 }
 
-/** Is replaced by each further edit of its document. */
+/** The pending edits of one document. Each further edit replaces this object. */
 interface DocumentEdit {
   readonly call: Call
   /** In order. A value replaces the earlier edits of its field, and an operator follows them. */

@@ -52,7 +52,7 @@ interface Watch {
 export class Screen implements Data, Frames, PageSide {
   readonly context: CoreContext = {}
   readonly clock: Data['clock']
-  /** The driver joins them, together with the ranges of the drafts. */
+  /** No limit, because the driver merges the ranges, together with those of the drafts. */
   readonly liveRangesMax = Number.POSITIVE_INFINITY
   readonly overlay: OptimisticEdits
   readonly runs: AwaitedRuns
@@ -67,11 +67,11 @@ export class Screen implements Data, Frames, PageSide {
   private names = 0
   private asking: Pending<CoreSnapshot> | undefined
   private open: Watch | undefined
-  /** Published, and not taken by the page yet. */
+  /** The commits that are published, and that the page has not taken yet. */
   private commits: readonly CoreBatch[] = []
-  /** That of the last frame that the page has taken. */
+  /** The preview of the last frame that the page has taken. */
   private shown: Preview | undefined
-  /** That of the last frame that the listeners have got. Results may take long to read one. */
+  /** The preview of the last frame that listeners have got. Results may be slow to read a frame. */
   private displayed: Preview | undefined
   /** Refused drafts that are still displayed, with what waits for that to end. */
   private readonly leaving = new Map<Call, () => void>()
@@ -120,7 +120,7 @@ export class Screen implements Data, Frames, PageSide {
     return this.shown?.creates(document) === true || newest?.creates(document) === true
   }
 
-  /** Resolves when the user no longer sees this draft. Undefined: that is so. */
+  /** Resolves when the user no longer sees this draft. Undefined if it is not displayed. */
   untilGone(call: Call): Promise<void> | undefined {
     if (!this.displayed?.calls.includes(call)) return undefined
     return new Promise(resolve => this.leaving.set(call, resolve))
@@ -242,7 +242,7 @@ export class Screen implements Data, Frames, PageSide {
     return snapshot
   }
 
-  /** Its name begins with the history, as `historyOf` expects. */
+  /** The snapshot's name begins with the history, as `historyOf` expects. */
   private knownSnapshot(): CoreSnapshot {
     const { version } = this.driver.state.base
     const history = version === outdatedVersion ? 'outdated' : this.timeline()

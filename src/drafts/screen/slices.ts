@@ -10,7 +10,7 @@ const sliceMs = 500
 
 export class Slices {
   private readonly clock: Pick<Clock, 'now'>
-  /** A frame without one of these would step back. */
+  /** The drafts that a frame has shown. Omitting one later would undo it on the screen. */
   private readonly framed = new WeakSet<Call>()
   /** Whether the last frame has added a draft. */
   private hasAdvanced = false

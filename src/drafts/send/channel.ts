@@ -12,7 +12,7 @@ import type { StoredDraft } from '../outbox/outbox.ts'
 
 /** What a host is told about a draft, such as the writes of its previews. */
 export interface DraftRecord {
-  /** A preview may still come. */
+  /** The page has the draft's mutator, so a preview may still come. */
   readonly hasMutator: boolean
   readonly writes: readonly FilledDefaults[]
   /**
@@ -29,7 +29,7 @@ export interface Delivery {
   readonly draft: StoredDraft
   /** The draft may have been sent before, by any tab. */
   readonly isRepeated: boolean
-  /** It cannot have run, even if the watermark has passed it (D21). */
+  /** The draft cannot have run, even if the watermark has passed it (D21). */
   readonly isNew?: boolean
   /** Returns the argument with the draft's base. Undefined: drafts of this mutator have none. */
   readonly withBase?: (() => Promise<unknown>) | undefined
@@ -55,9 +55,9 @@ export interface Batch {
 /** How much may be unanswered. A single draft may exceed `bytes`. */
 export interface SendWindow {
   readonly batches: number
-  /** For each batch. */
+  /** The maximum number of drafts in a batch. */
   readonly drafts: number
-  /** Of the arguments in each batch. */
+  /** The maximum size of the arguments in a batch. */
   readonly bytes: number
 }
 

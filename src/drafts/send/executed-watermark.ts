@@ -44,14 +44,14 @@ export const hostedWatermark = ({ serial, gaps }: Watermark): Uint8Array =>
 
 export class ExecutedWatermark {
   private readonly core: Pick<Backend, 'getMany'>
-  /** Each transaction of drafts writes it. */
+  /** The watermark's key, which each transaction of drafts writes. */
   readonly key: Uint8Array
   private readonly batchKeys: readonly [Uint8Array, Uint8Array]
   private readonly gapsKey: Uint8Array
   private readonly insertedKey: Uint8Array
   /** The rows that `nextWatermark` takes. */
   private readonly keys: readonly Uint8Array[]
-  /** The highest that a read of the newest state has found. Undefined: none was made. */
+  /** The highest watermark that a read of the newest state has found. Undefined before any read. */
   reached: Watermark | undefined
 
   constructor(core: Pick<Backend, 'getMany' | 'isPeer'>, outbox: Uint8Array) {
@@ -92,7 +92,7 @@ export class ExecutedWatermark {
   ): void {
     const put = (key: Uint8Array, value: unknown) => tx.change({ type: 'put', key, value: encodeValue(value) })
     const { serial, gaps } = afterDrafts(found, first, last)
-    // Also if it stays the same: screens watch only this row.
+    // Written even if unchanged, because screens watch only this row.
     put(this.key, serial)
     if (!equalBytes(gaps, found.gaps ?? new Uint8Array())) put(this.gapsKey, gaps)
     if (inserted?.size) put(this.insertedKey, inserted)

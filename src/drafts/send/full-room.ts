@@ -6,7 +6,7 @@ import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Refusal } from '../life/state.ts'
 
-/** Not a full disk, which deletions cannot pass either. */
+/** Excludes a full disk, where deletions fail too. */
 export const isFullRoom = (error: unknown): boolean =>
   isHarmonyError(error, 'QUOTA') && !error.maybeCommitted && detailsOf(error).limit === 'bytes'
 

@@ -17,7 +17,7 @@ interface HoldupOptions {
   readonly onEvent?: ((event: DatabaseEvent) => void) | undefined
 }
 
-/** Another tab that can send a draft has done so long before. */
+/** Long enough for any other tab that can send the draft to have done so. */
 const heldMs = 10_000
 /** The tab with the outbox lock must settle a draft, or answer a ping, within this time. */
 const turnMs = 15_000

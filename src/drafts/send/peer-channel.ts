@@ -32,7 +32,7 @@ import { hangs } from './hanging.ts'
 import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
 
-/** A transaction takes no further draft after one of these, which keeps it far from its limits. */
+/** A transaction takes no further draft once it reaches one of these, far below its own limits. */
 const batchMax = { drafts: 512, bytes: 512 * 1024, keys: 4000, ms: 200 } as const
 /** A long transaction may lose against other writers for ever, so it is soon made shorter. */
 const ofSeveral = { retries: 2 } as const
@@ -54,12 +54,12 @@ interface PeerOptions {
 /** One run of the function of a transaction. */
 interface Attempt {
   readonly tx: CoreTransaction
-  /** It reads this peer's state without asking the leader. Only a commit validates those reads. */
+  /** The run reads this peer's state without asking the leader. Only a commit validates that. */
   readonly isLocal: boolean
   phase: 'reading the mark' | 'running' | 'committing'
   /** How many drafts have run to their end. */
   count: number
-  /** By the serials of those drafts. */
+  /** What each of those drafts has inserted, by its serial. */
   inserted: Map<number, Inserted>
   /** The mutator that was called last. */
   running?: Promise<unknown>
@@ -95,7 +95,7 @@ export class PeerChannel implements DraftChannel {
     return deliveries.map((_, i) => deciding.then(outcomes => outcomes[i]))
   }
 
-  /** The upload of an earlier draft stops, too. It finds its parts when it is sent again. */
+  /** Also stops the upload of an earlier draft, which reuses its parts when it is sent again. */
   interrupt(serial: number | undefined): void {
     const isWithdrawn = this.deliveries.every(({ draft, isRepeated }) => draft.serial === serial && !isRepeated)
     this.options.core.stopUpload?.(this.watermark.key, isWithdrawn)
@@ -106,7 +106,7 @@ export class PeerChannel implements DraftChannel {
     const { serial } = deliveries[0]!.draft
     const known = this.watermark.reached ?? (await this.watermark.read())
     const isPassed = hasPassed(known, serial)
-    // Before the note: with it, such a draft would pass for an executed one after a crash.
+    // Check before `note`: once noted, such a draft would look executed after a crash.
     if (isPassed && !deliveries[0]!.isRepeated) return [untraceable(deliveries[0]!.isNew ? known.serial : undefined)]
     // The database records a batch as a range of serials, which must include no withdrawn draft.
     const run = deliveries.filter(
@@ -151,11 +151,11 @@ export class PeerChannel implements DraftChannel {
   private async fill(attempt: Attempt, offered: readonly Delivery[]): Promise<boolean[]> {
     const { core } = this.options
     const { tx } = attempt
-    // It writes for the caller of its draft, not for whatever has woken the sender.
+    // The transaction writes for the draft's caller, not for whatever has woken the sender.
     tx.inner = offered.length === 1 ? this.callOf(offered[0]!.draft).inner : undefined
     const first = offered[0]!.draft.serial
     const { found, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
-    // That may have changed since these drafts were taken up.
+    // The peer may have lost data since these drafts were taken up.
     if (lacksData(core.statusSnapshot().cluster)) throw missingData()
     const isPassed = hasPassed(found, first)
     const end = offered.findIndex(
@@ -209,7 +209,7 @@ export class PeerChannel implements DraftChannel {
       await attempt.running
       await (tx.isAcross ? tx.documentsWritten() : tx.finishDocuments())
     } finally {
-      // A failure may be due to such a field, too.
+      // Checked after a failure too, which may be due to a field that only the author declares.
       authorCheck?.assertKnown()
     }
     if (authorCheck !== undefined) await authorCheck.assertMigrated()
@@ -243,7 +243,7 @@ export class PeerChannel implements DraftChannel {
     if (reason !== undefined) return isLocal ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
     const { clock } = this.options.core
     if (running === undefined || !isHarmonyError(cause, 'TIMEOUT') || !(await hangs(clock, running))) throw cause
-    // All drafts after it would wait, too.
+    // Refuse the draft, or all later drafts would wait for it.
     const { mutator } = deliveries[0]!.draft
     return [{ reason: `${mutator} does not return; a mutator may await nothing but its transaction`, cause }]
   }

@@ -27,13 +27,13 @@ import { gaveWay, isFullRoom } from './full-room.ts'
 
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {
-  /** These are next. Another tab may not have announced them, or what it has shown of others. */
+  /** Called with the next drafts. Another tab may not have announced them, or their defaults. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */
   argumentOf(draft: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown>
-  /** Those of the draft's author, unless they are unknown or equal to the fields here. */
+  /** The fields that the draft's author declares, unless unknown or equal to those here. */
   otherFieldsOf(call: Call): Uint8Array | undefined
-  /** For one run of a draft with such fields. */
+  /** The check for one run of a draft whose author declares other fields. */
   authorCheckOf(call: Call): AuthorCheck | undefined
   /** As `Outbox.renumber`. Returns false if the drafts have to keep their serials. */
   renumber(from: number, after: number): Promise<boolean>
@@ -41,7 +41,7 @@ export interface SentDrafts extends Machine<Call> {
   holdsUpDeletion(draft: StoredDraft): Promise<boolean>
   /** Resolves when the reads have ended for which a draft is `recording`. */
   untilSettled(): Promise<void>
-  /** Stores what later drafts need of these. Never rejects. */
+  /** Stores the bases that later drafts need from the decided ones. Never rejects. */
   passBasesOn(decisions: readonly Decision[]): Promise<unknown>
   /** The later drafts that these outcomes refuse. @param sent No draft after it has left. */
   dependentsOf(decisions: readonly Decision[], sent: number): Promise<readonly Decision<Refusal>[]>
@@ -53,7 +53,7 @@ export interface PipelineHost {
   readonly newSerials: NewSerials
   readonly life: SentDrafts
   recordOf(draft: StoredDraft): DraftRecord
-  /** The last attempt has failed. One draft finds out whether that is over. */
+  /** Whether the last attempt has failed. A single draft then tests whether sending works again. */
   isProbing(): boolean
   onProgress(): void
 }
@@ -79,7 +79,7 @@ export class Pipeline {
   /** The undecided drafts that were read. The first ones are in `flights`. */
   private readonly queue: StoredDraft[] = []
   private readonly flights: Flight[] = []
-  /** No later draft may have run, except for those whose answers are pending. */
+  /** No draft after this serial may have run, except for those whose answers are pending. */
   private reached = 0
   /** `Outbox.attempted`, once `stored` resolves. */
   private note = { serial: 0, stored: Promise.resolve() }
@@ -110,7 +110,7 @@ export class Pipeline {
     return this.flights.reduce((most, { draft }) => Math.max(most, draft.args.length), 0)
   }
 
-  /** D32 */
+  /** Stops the upload, and sends nothing more (D32). */
   interrupt(serial: number | undefined): void {
     this.interruption = { serial }
     this.onUpload()
@@ -324,7 +324,7 @@ export class Pipeline {
     if (this.queue.length === 0) this.isWoken = true
   }
 
-  /** Stores their refusals, and takes them out of the pipeline. No draft runs before that. */
+  /** Stores the dependents' refusals and removes them from the pipeline. No draft runs before. */
   private async refuseDependents(channel: DraftChannel, decisions: readonly Decision[]): Promise<Decision[]> {
     const { host, flights, queue } = this
     const sent = flights.at(-1)!.draft.serial

@@ -40,13 +40,13 @@ import { QueryOrder } from './query-order.ts'
 const backoff = { minMs: 100, maxMs: 30_000 } as const
 /** A peer times out while it catches up with its leader, and nothing wakes it when it has. */
 const backoffWhileBehind = { ...backoff, maxMs: 1000 } as const
-/** More than an outbox can store in that time, so that serials do not overtake the clock. */
+/** More drafts than an outbox can store per millisecond, so serials never overtake the clock. */
 const serialsPerMs = 100
 /** More drafts than most openings make. */
 const jumpUnit = 4096
 /** Leaves room for safe integers, whatever the clock says. */
 const clockSerialMax = 2 ** 52
-/** Another attempt would most likely meet these again, for as long as this tab is open. */
+/** Errors that a retry would most likely meet again, for as long as this tab is open. */
 const permanent: readonly ErrorCode[] = ['CORRUPT', 'QUOTA', 'UNAUTHORIZED', 'VERSION_MISMATCH']
 /** Any other error is reported only after this many retries. */
 const silentRetries = 5
@@ -54,7 +54,7 @@ const silentRetries = 5
 const uploadBytesMin = 64 * 1024
 const askAgainMs = 250
 
-/** What the application gave; only it knows the type of the argument. */
+/** A mutator of the application, which alone knows the type of the argument. */
 export type AnyMutator = (tx: Transaction, args: unknown) => unknown
 
 export interface SenderOptions {
@@ -65,7 +65,7 @@ export interface SenderOptions {
   readonly mutators: ReadonlyMap<string, AnyMutator>
   readonly life: SentDrafts
   readonly holdups: Holdups
-  /** Undefined: here. */
+  /** Undefined if drafts run on this peer. */
   readonly elsewhere: DraftsElsewhere | undefined
   /** The drafts are for this room. Undefined: for the database, in whichever room it is. */
   readonly room: string | undefined
@@ -84,7 +84,7 @@ export class Sender {
   private state: State = { type: 'idle' }
   /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
   private kept: { readonly channel: DraftChannel; attempted: number } | undefined
-  /** Since a draft was last decided, or the cluster came back. */
+  /** The retries since a draft was last decided, or the cluster came back. */
   private retries = 0
   /** The limit or the code of the last failure. */
   private obstacle: string | undefined
@@ -290,6 +290,6 @@ function reachOf(cluster: ReturnType<Backend['statusSnapshot']>['cluster'], home
   // A draft may need the data that are missing, and the watermark is among those.
   if (!isExcluded && ((health !== 'ok' && health !== 'solo') || lacksData(cluster))) return 'nowhere'
   if (home === undefined) return health === 'solo' ? 'alone' : 'room'
-  // Alone in its room, it still looks for the others, and what it writes may not be theirs.
+  // A peer alone in its room still looks for the others, whose data may not get its writes.
   return health === 'solo' || home.normalize() !== room?.normalize() ? 'away' : 'room'
 }

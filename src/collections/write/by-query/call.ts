@@ -32,7 +32,7 @@ const batchSize = { first: 16, growth: 8, max: 1000 } as const
 const keysWanted = batchOpsMax / 2
 /** For a guest, half of what a host takes by default. */
 const bytesWanted = { peer: 2 * 1024 * 1024, guest: 128 * 1024 } as const
-/** Beyond the time of the fastest batch. A host lets a user's rules compute only now and then. */
+/** The time that a batch may take beyond the fastest one. A host rations the time for rules. */
 const msWanted = { peer: 2_500, guest: 500 } as const
 
 export class QueryCall {
@@ -104,7 +104,7 @@ export class QueryCall {
     const { write } = this
     const change = (document: Fields): unknown => {
       const result = (write.change as typeof change)(document)
-      // It may wait for a later write, which would wait for it.
+      // An async function may wait for a later write, which would otherwise wait for this call.
       if (result instanceof Promise) admitLater()
       return result
     }
@@ -184,7 +184,7 @@ export class QueryCall {
       const clock = timeoutClock(this.space.core.clock)
       const untilMs = clock.now() + this.patience.options.timeoutMs
       const leftMs = (): number => Math.max(1, Math.ceil(untilMs - clock.now()))
-      // At that limit, the host does not look for matches.
+      // Retry only at the write rate limit, where the host has not looked for matches yet.
       const only = { limit: 'writesPerSecond', untilMs }
       const written = await paced(this.patience, () => this.onHost(intent, leftMs), only)
       if (written !== undefined) return written

@@ -10,7 +10,7 @@ import type { StoredDocument } from '../change.ts'
 /** Each row retains the whole answer that it came in. Beyond this, documents are read again. */
 const retainedBytesMax = 8 * 1024 * 1024
 
-/** By their encoded ids. They serve one call in one attempt of a transaction. */
+/** The rows by encoded id. They serve one call in one attempt of a transaction. */
 export class KeptRows extends KeyMap<StoredDocument> {
   private answer: Uint8Array | undefined
   private retainedBytes = 0

@@ -40,11 +40,11 @@ export interface QueryWrite {
 export interface QueryWritten {
   readonly count: number
   readonly keys: number
-  /** Of the documents before or after, whichever is more. */
+  /** The size of the documents before or after the write, whichever is more. */
   readonly bytes: number
 }
 
-/** What each collection of a transaction has for it. */
+/** What each collection of a transaction offers for writes by query. */
 export interface QueryWriter {
   /** @param ids Encoded, of an earlier selection. Default: the transaction selects them. */
   writeByQuery(write: QueryWrite, ids?: readonly Uint8Array[]): Promise<QueryWritten>
@@ -67,7 +67,7 @@ export function queryWriteOf(
 
 const passes = ({ filter }: QueryPlan, match: Match): boolean => !filter || Boolean(filter(documentIn(match)))
 
-/** @param most It stops at so many. With no limit at all, the order is that of the source. */
+/** @param most The maximum number to select. With no limit at all, the order is the source's. */
 export async function selectedIn(
   given: State,
   definition: Definition,
@@ -137,7 +137,7 @@ export async function matchesIn(
   if (ids.length === 0) return []
   const collection = isSameState ? selected!.collection : (await planIn(state, definition, {})).plan?.collection
   if (collection === undefined) return []
-  // It only tests documents, so an index would gain nothing.
+  // This plan only tests documents, so an index would gain nothing.
   const plan = new QueryPlan(definition, collection, query, { avoids: () => true })
   const filter = new Filter(definition, plan, undefined)
   const known = ids.map(id => rows?.get(id)?.fields)

@@ -8,7 +8,7 @@ import { IdSet } from '../../query/id-set.ts'
 export type Group = readonly Uint8Array[]
 
 export class Selected {
-  /** Undefined if there is none. */
+  /** Undefined if the collection does not exist. */
   readonly collection: StoredCollection | undefined
   private readonly ids = new IdSet()
   private readonly selfReferences: readonly StoredIndex[]
@@ -99,7 +99,7 @@ function* components(
   while (sizes.height > 0) yield finished.pop(sizes.pop(1)[0]!)
 }
 
-/** Of numbers, outside the heap. */
+/** A stack of numbers, outside the JavaScript heap. */
 class Stack {
   readonly values: Uint32Array
   height = 0

@@ -25,7 +25,7 @@ export function strictQuery(call: string, definition: Definition, given: unknown
   const query = { ...copyOfQuery(given), include: undefined }
   // This also limits the depth of what follows.
   const { limit } = planWithoutCatalog(definition, query)
-  // With a limit, this is the first round of a loop.
+  // With a limit, an empty `after` or `offset` is allowed: it is the first round of a loop.
   for (const part of Number.isFinite(limit) ? [] : (['after', 'offset'] as const))
     if (part in query && (query[part] ?? null) === null)
       throw invalid(
@@ -37,7 +37,7 @@ export function strictQuery(call: string, definition: Definition, given: unknown
     if (value === undefined) throw lacksValue(at, 'undefined')
     if (isArray(value)) for (const [i, one] of value.entries()) assertDefined(one, `${at}[${i}]`)
     if (!isRecord(value)) return
-    // JSON leaves this of `{ lt: undefined }`.
+    // JSON turns `{ lt: undefined }` into an empty object.
     if (at !== 'where' && Object.keys(value).length === 0) throw lacksValue(at, 'an empty condition')
     for (const [name, one] of Object.entries(value)) assertDefined(one, `${at}.${name}`)
   }
