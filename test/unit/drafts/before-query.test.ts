@@ -53,3 +53,27 @@ it('waits neither for other collections, nor for later drafts, nor in a transact
   expect(await deleting).toEqual({ count: 1 })
   expect(await db.transaction(tx => tx.collections.tasks.deleteMany(done))).toEqual({ count: 2 })
 })
+
+it.each([true, false])('a later draft outlasts every batch (atomic: %s)', async atomic => {
+  const { db, connect, tasks } = await opened()
+  connect()
+  await tasks.putMany(Array.from({ length: 300 }, (_, id) => ({ id, done: false })))
+  for (const write of [
+    () => tasks.updateMany({}, { done: true }, { atomic }),
+    () => tasks.deleteMany({}, { atomic }),
+  ]) {
+    await Promise.all([write(), db.draft.tasks.put({ id: 299, done: false }).committed])
+    expect(await tasks.get(299)).toEqual({ id: 299, done: false })
+  }
+})
+
+it.each([true, false])('an async change may wait for a later draft (atomic: %s)', async atomic => {
+  const { db, connect, tasks, others } = await opened()
+  connect()
+  const change = async ({ id }: { id: number }) => {
+    await db.draft.others.put({ id, done: true }).committed
+    return { id, done: false }
+  }
+  expect(await tasks.updateMany(done, change, { atomic })).toEqual({ count: 3 })
+  expect(await others.count()).toBe(3)
+})

@@ -75,8 +75,10 @@ export class QueryCall {
     try {
       admitWrites = await space.order.alone(space, definition, options.timeoutMs, signal)
       if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
-      if (this.given.atomic === false) await this.inBatches((await this.select(admitLater)).groups())
-      else await this.atOnce(admitLater)
+      const write = admittingIfAsync(this.write, admitLater)
+      // A direct write would time out behind many batches, but a draft can wait.
+      if (this.given.atomic === false) await this.inBatches(write, (await this.select(admitWrites)).groups())
+      else this.report(await this.commit(write))
       return { count: this.count }
     } catch (error) {
       throw this.explained(error)
@@ -100,23 +102,12 @@ export class QueryCall {
     if (this.given.atomic !== false && this.given.timeoutMs !== undefined) this.given.timeoutMs = leftMs()
   }
 
-  private async atOnce(admitLater: () => void): Promise<void> {
-    const { write } = this
-    const change = (document: Fields): unknown => {
-      const result = (write.change as typeof change)(document)
-      // An async function may wait for a later write, which would otherwise wait for this call.
-      if (result instanceof Promise) admitLater()
-      return result
-    }
-    this.report(await this.commit(typeof write.change === 'function' ? { ...write, change } : write))
-  }
-
   /** All ids come first, so a document that a batch moves within the index is not met again. */
-  private async select(admitLater: () => void): Promise<Selected> {
+  private async select(onSnapshot: () => void): Promise<Selected> {
     const { space, patience } = this
     const source = new PatientSource(patience, () => space.source.ended())
     const selecting = source.snapshot.then(snapshot => {
-      admitLater()
+      onSnapshot()
       const options = inState(patience.options, snapshot)
       const state = { source, options, lock: undefined, catalogs: space.catalogs, isOne: false }
       return selectedIn(state, this.definition, this.write)
@@ -128,7 +119,7 @@ export class QueryCall {
     )
   }
 
-  private async inBatches(groups: Iterator<Group, undefined>): Promise<void> {
+  private async inBatches(write: QueryWrite, groups: Iterator<Group, undefined>): Promise<void> {
     const role = this.space.isGuest ? 'guest' : 'peer'
     const clock = timeoutClock(this.space.core.clock)
     let [beganMs, fastestMs] = [0, Number.POSITIVE_INFINITY]
@@ -146,7 +137,7 @@ export class QueryCall {
       if (batch.length === 0) return
       const commit = (): Promise<QueryWritten> => {
         beganMs = clock.now()
-        return this.commit(this.write, batch.flat())
+        return this.commit(write, batch.flat())
       }
       const written = await paced(this.patience, commit).catch(error => {
         if (isHarmonyError(error, 'UNIQUE') && waiting.length > size) collision = error
@@ -233,6 +224,17 @@ export class QueryCall {
     const details = { issues, cause: cause.cause ?? cause, retryable: false, maybeCommitted: count > 0 }
     return withDetails(new HarmonyError(code, `${cause.message}. ${outcome}`, details), detailsOf(cause))
   }
+}
+
+/** An async change may wait for a later write, which would otherwise wait for its call. */
+function admittingIfAsync(write: QueryWrite, admitLater: () => void): QueryWrite {
+  if (typeof write.change !== 'function') return write
+  const change = (document: Fields): unknown => {
+    const result = (write.change as typeof change)(document)
+    if (result instanceof Promise) admitLater()
+    return result
+  }
+  return { ...write, change }
 }
 
 const mayPassIfSmaller = (error: unknown): boolean =>
