@@ -1,5 +1,6 @@
 /** U17: a lookup by a claim that the user lacks fails, and other `undefined` conditions warn. */
 import { inspect } from 'node:util'
+import * as v from 'valibot'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
@@ -11,7 +12,7 @@ const collections = {
   staff: collection({
     schema: z.object({ id: z.string(), mail: z.string().optional(), desk: z.string().optional() }),
     key: 'id',
-    indexes: { byMail: ['mail'] },
+    indexes: { byMail: ['mail'], byDesk: ['desk', 'mail'] },
     totals: { perMail: { by: ['mail'] } },
   }),
 }
@@ -25,7 +26,7 @@ async function start(more: Partial<Rules>, claims: Who['claims'] = {}) {
   onTestFinished(() => host.close())
   const db = await host.as('app:eve', { claims })
   const call = (name: string) => (db.call as Record<string, () => Promise<unknown>>)[name]!()
-  return { db, call, errors }
+  return { host, db, call, errors }
 }
 
 const staffIn = (read: RuleState) => read.collections.staff as unknown as Staff
@@ -115,6 +116,67 @@ test('a rule that copies the claims fails for a user who has none', async () => 
   const { db, errors } = await start({ write: { all: { prefix: [], allow } } })
   await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
   expect(errors).toEqual([expect.stringContaining('the user has no claims')])
+})
+
+type Claims = Who['claims']
+
+test.each<[string, (claims: Claims) => Claims]>([
+  ['a spread', claims => ({ ...claims })],
+  ['a rest', ({ phone: _, ...rest }) => rest],
+  ['entries', claims => Object.fromEntries(Object.entries(claims))],
+  ['a clone', claims => structuredClone(claims)],
+  ['a part', ({ profile }) => ({ ...(profile as Claims) })],
+  ['an object of zod', claims => z.object({ mail: z.string().optional() }).parse(claims)],
+  ['a record of zod', claims => z.record(z.string(), z.unknown()).parse(claims)],
+  ['an object of valibot', claims => v.parse(v.object({ mail: v.optional(v.string()) }), claims)],
+  ['a record of valibot', claims => v.parse(v.record(v.string(), v.unknown()), claims)],
+])('a rule that reads from its copy of the claims fails for a user who lacks one: %s', async (_, copy) => {
+  const allow = async (who: Who, _: unknown, read: RuleState) =>
+    (await byMail({ ...who, claims: copy(who.claims) }, read)) === 0
+  const { host, db, errors } = await start({ write: { all: { prefix: [], allow } } }, { phone: '1', profile: { a: 1 } })
+  await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  await (await host.as('app:ada', { claims: { mail: 'a', profile: { mail: 'a' } } })).put('a', 1)
+  expect(errors).toEqual([expect.stringContaining('where.mail is undefined')])
+})
+
+test('a rule may log the claims beside a switch', async () => {
+  const lines = new Set<string>()
+  const allow = async (who: Who, _: unknown, read: RuleState) => {
+    lines.add(inspect(who.claims)).add(JSON.stringify({ ...who }.claims))
+    return (await staffIn(read).count({ where: { desk: undefined } })) === 0
+  }
+  const { db } = await start({ write: { all: { prefix: [], allow } } }, { profile: { name: 'Eve' } })
+  await db.put('a', 1)
+  expect([...lines]).toEqual([expect.stringContaining("name: 'Eve'"), '{"profile":{"name":"Eve"}}'])
+})
+
+const byDesk = (...values: unknown[]) => ({ staff: { byDesk: values } })
+const nullable = z.object({ mail: z.string().nullable() })
+
+test.each<[string, 'opens' | 'fails', (claims: Claims, id: string) => object[]]>([
+  ['the claim of that field', 'fails', ({ mail }) => [{ staff: { byMail: [mail] } }]],
+  ['a claim of another name', 'fails', ({ seat }) => [byDesk(seat)]],
+  ['a claim in a later column', 'fails', ({ seat }) => [byDesk('front', seat)]],
+  ['a claim in a list', 'fails', ({ seats }) => (seats as unknown[]).map(one => byDesk(one))],
+  ['a copied claim', 'fails', claims => [byDesk(structuredClone(claims).seat)]],
+  ['a parsed claim', 'fails', claims => [byDesk('front', nullable.parse(claims).mail)]],
+  ['the group of a total', 'fails', ({ seat }) => [{ staff: { totals: { perMail: [seat] } } }]],
+  ['a constant beside an absent claim', 'opens', ({ admin }) => (admin ? [] : [byDesk(null)])],
+  ['a constant beside a null claim', 'opens', ({ seat }) => [byDesk(null), ...(seat ? [byDesk(seat)] : [])]],
+  ['a constant beside a test for null', 'opens', ({ seat }) => [byDesk(seat === null ? null : Object.keys(seat!)[0])]],
+  ['an explicit fallback', 'opens', ({ seat }) => [byDesk(seat ?? null)]],
+  ['a claim beside the id', 'opens', ({ seat }, id) => [byDesk(seat, id)]],
+])('null in a scope of read, as %s: it %s', async (_, outcome, scopes) => {
+  const read = (who: Who) => scopes(who.claims, who.id)
+  const { host, db, errors } = await start({ read } as Partial<Rules>, { mail: null, seat: null, seats: [null] })
+  const staffOf = ({ collections }: { collections: object }) =>
+    Reflect.get(collections, 'staff') as Record<'get' | 'put', (given: unknown) => Promise<unknown>>
+  await staffOf(host.db).put({ id: 'a', mail: 'app:eve' })
+  const found = await staffOf(db)
+    .get('a')
+    .catch(({ code }) => code)
+  expect(found).toEqual(outcome === 'opens' ? { id: 'a', mail: 'app:eve' } : 'FORBIDDEN')
+  expect(errors.slice(0, 1)).toEqual(outcome === 'opens' ? [] : [expect.stringContaining('a claim that is null')])
 })
 
 test('a claim that is null does not find the documents without that field, unless that is meant', async () => {

@@ -6,7 +6,8 @@
  *      up with an `undefined` condition. A call has optional arguments, so it fails only if that
  *      condition has the claim's name. Any other `undefined` may be a switch, and gets a warning.
  *      A claim that is `null` would find the documents without a value. So a bare `null` in the
- *      field of that name fails too, unless the lookup also has the user's id.
+ *      field of that name fails too, unless the lookup also has the user's id. So does a scope of
+ *      `read` (`null-scopes.ts`). A rule that lists the claims may read any claim from its copy.
  */
 import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'
@@ -32,10 +33,11 @@ interface Operand {
   readonly isBare?: boolean
 }
 
-/** `await` and `JSON.stringify` look for these in any object. */
-const probed: ReadonlySet<string> = new Set(['then', 'toJSON'])
+/** `await`, `JSON.stringify` and `console.log` look for these in any object. */
+const probed: ReadonlySet<string> = new Set(['then', 'toJSON', 'href', '0'])
 /** These give `undefined` as the element of an empty list. `includes` and `length` do not. */
 const picking: ReadonlySet<string | symbol> = new Set(['0', 'at', 'find', Symbol.iterator])
+const [copied, cloned] = ['the rule has copied or listed the claims', 'the rule has cloned the claims']
 /** The functions that have had their warning. All rooms of a host share its rules. */
 const warned = new WeakMap<object, Set<string>>()
 
@@ -46,8 +48,8 @@ export class ClaimGuard {
   private readonly isCall: boolean
   /** The missing or empty claims that the run has read, each with the value that it got. */
   private readonly lacking = new Map<string, unknown>()
-  /** The rule has taken the claims of a user who has none. It may read from a copy of them. */
-  private lacksAll = false
+  /** Why the rule may read a missing claim from its own copy, which no guard sees. */
+  private unseen: string | undefined
   private userId: string | undefined
   private failure: Error | undefined
 
@@ -61,13 +63,13 @@ export class ClaimGuard {
   /** Runs the app's code, which cannot hide a failure by catching it. */
   async run<T>(who: Who, code: (who: Who) => T | Promise<T>): Promise<T> {
     this.userId = who.id
-    const user = { ...who, claims: this.watchedClaims(who.claims) }
-    if (!this.isCall && isRecord(who.claims) && Object.keys(who.claims).length === 0)
-      hear(user, 'claims', () => {
-        this.lacksAll = true
-      })
     try {
-      return await code(user)
+      return await code(this.watchedUser(who))
+    } catch (error) {
+      // `structuredClone` refuses the proxies that notice a copy, so the rule runs without them.
+      if (this.isCall || Object(error).name !== 'DataCloneError') throw error
+      this.unseen = cloned
+      return await code(this.watchedUser(who))
     } finally {
       this.assertNotFailed()
     }
@@ -86,7 +88,7 @@ export class ClaimGuard {
       )?.[0]
       if (claim !== undefined) this.fail(`${at} is ${value}, and the user lacks the claim "${claim}"`)
       else if (value === null) continue
-      else if (this.lacksAll) this.fail(`${at} is undefined, and the user has no claims`)
+      else if (this.unseen !== undefined) this.fail(`${at} is undefined, and ${this.unseen}`)
       else this.warn(at)
     }
     this.assertNotFailed()
@@ -119,6 +121,33 @@ export class ClaimGuard {
     return value
   }
 
+  private watchedUser(who: Who): Who {
+    const user = { ...who, claims: this.watchedClaims(who.claims) }
+    if (!this.isCall && isRecord(who.claims) && Object.keys(who.claims).length === 0)
+      hear(user, 'claims', () => {
+        this.unseen ??= 'the user has no claims'
+      })
+    return user
+  }
+
+  /** Notices a rule that lists these claims, as a spread does. `console.log` bypasses a proxy. */
+  private listed<T extends object>(claims: T): T {
+    if (this.isCall || this.unseen === cloned) return claims
+    // `JSON.stringify` asks for `toJSON` just before it lists the claims, mostly for a log.
+    let last: string | symbol | undefined
+    return new Proxy(claims, {
+      get: (target, name) => {
+        last = name
+        return Reflect.get(target, name)
+      },
+      ownKeys: target => {
+        if (last !== 'toJSON') this.unseen ??= copied
+        last = undefined
+        return Reflect.ownKeys(target)
+      },
+    })
+  }
+
   private watchedClaims(claims: Who['claims']): Who['claims'] {
     if (isRecord(claims) || Object(claims) !== claims) return this.watched(claims, 'claims', new Map())
     // `authenticate` may return an instance of a class, whose methods need the original.
@@ -126,7 +155,7 @@ export class ClaimGuard {
       const value = Reflect.get(target, name)
       return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : this.noted(name, value)
     }
-    return new Proxy<Who['claims']>(claims, { get })
+    return this.listed(new Proxy<Who['claims']>(claims, { get }))
   }
 
   /** A copy whose prototype records reads of absent names. `structuredClone` refuses a proxy. */
@@ -138,7 +167,7 @@ export class ClaimGuard {
       this.noted(name, Reflect.get(target, name, receiver))
     const has = (target: object, name: string | symbol): boolean => get(target, name, claims) !== undefined
     const copy = Object.create(new Proxy(Object.prototype, { has, get }))
-    copies.set(claims, copy)
+    copies.set(claims, this.listed(copy))
     for (const [name, given] of Object.entries(claims)) {
       // An assignment would give `__proto__` another meaning.
       const value = this.watched(given, name, copies)
@@ -146,7 +175,7 @@ export class ClaimGuard {
       // `authenticate` may list a claim without a value.
       if (isEmpty(value)) hear(copy, name, now => this.noted(name, now))
     }
-    return copy
+    return copies.get(claims) as T
   }
 
   private watchedList(list: readonly unknown[], own: string, copies: Map<unknown, unknown>): unknown[] {

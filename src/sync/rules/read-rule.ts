@@ -10,6 +10,7 @@ import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { MemberRights } from './member-rights.ts'
+import { assertNoNullClaim } from './null-scopes.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
@@ -78,9 +79,13 @@ export class ReadRule {
       return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
     if (rules.read === undefined) return noRights
     try {
-      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const given = await reader.run(this.host, 'read', who, user => rules.read?.(user, reader))
+      const readFor = (one: Who): Promise<unknown> => {
+        const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+        return reader.run(this.host, 'read', one, user => rules.read?.(user, reader))
+      }
+      const given = await readFor(who)
       const rights = new ReadRights(given, documents)
+      await assertNoNullClaim(given, who, documents?.definitions ?? [], readFor)
       if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
       return rights
     } catch (error) {
