@@ -8,9 +8,10 @@
  * for update, and `{ version, id }` for delete. `version` is that of the caller's schema. Put and
  * update also have `names` (D17), which release 0.3 neither writes nor reads. Among them,
  * `isBlind` says that the page had not seen the document, `variants` is from `names.ts`,
- * `previewed` from `previewedIn`, `left` from `leftBy`, and `defaulted` from `defaultedIn`. An
- * update has `input` with the fields that `change` has as output. `drafts/record/creators.ts` may
- * add `creators`. A delete has `names` only to say `isBlind`. For operators, see D28.
+ * `previewed` from `previewedIn`, `left` from `leftBy`, `defaulted` from `defaultedIn`, `filled`
+ * from `fillingsOf`, and `refused` from `refusalsOf`. An update has `input` with the fields that
+ * `change` has as output. `drafts/record/creators.ts` may add `creators`. A delete has `names` only
+ * to say `isBlind`. For operators, see D28.
  */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
@@ -26,15 +27,15 @@ import type { DeclaredNames } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
-import { fieldsOf } from '../schema/field-tree.ts'
 import { isOfType } from '../schema/field-types.ts'
-import { mapChange, merged, takenChange, ValueSet, withoutOperators } from '../schema/operators.ts'
+import { mapChange, takenChange, ValueSet, withoutOperators } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
-import { outputOf } from './output.ts'
+import { fillingsOf, outputOf } from './output.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
+import { refusalsOf } from './refusals.ts'
 
 /** Only `Draft.args` needs the input, so a draft must not grow too large by it. */
 const inputBytesMax = 4096
@@ -73,12 +74,18 @@ export function draftedArgument(
     isDrafted(documentName(name, first)),
   )
   const defaulted = defaultedIn(definition, change)
+  const filled = fillingsOf(definition, first, change, () => seen(first))
+  const declared = namesOf(definition, write, first, change, recent)
+  const variants = (declared['variants'] ?? []) as Variant[]
+  assertChange(definition, first, given, variants)
+  const refused = refusalsOf(definition, given, variants)
   const names: DeclaredNames = {
-    ...namesOf(definition, write, first, change, recent),
+    ...declared,
     ...(previewed.length > 0 && { previewed }),
     ...(defaulted.length > 0 && { defaulted }),
+    ...(filled.length > 0 && { filled }),
+    ...(refused.length > 0 && { refused }),
   }
-  assertChange(definition, first, given, () => seen(first), names['variants'] as Variant[] | undefined)
   warnOfStripped(definition, withoutOperators(given))
   const argument = packOperators({ version, id: first, change, names })
   const inputs = Object.keys(withoutOperators(output)).map(field => [field, given[field]])
@@ -117,8 +124,7 @@ function assertChange(
   { name, key, schema }: Definition,
   id: unknown,
   change: Fields,
-  seen: () => Fields | undefined,
-  variants: readonly Variant[] = [],
+  variants: readonly Variant[],
 ): void {
   if (change[key] !== undefined && !equalBytes(encodeId(change[key], key), encodeId(id, key))) {
     const message = 'an update cannot change the id; delete the document, and insert another one'
@@ -126,8 +132,6 @@ function assertChange(
   }
   // Without its tag, a union may judge the change by another variant than the stored one.
   const undecided = new Set(variants.map(([place]) => place[0]))
-  const isUndecided = (field: unknown): boolean => undecided.has(undefined) || undecided.has(`${field}`)
-  if (undecided.size > 0) assertSomeVariantTakes({ name, schema }, change, seen, isUndecided)
   if (undecided.has(undefined)) return
   // With an id of a wrong type, schemas skip checks across fields, which would see defaults.
   const result = resultAtOnce(schema, { ...withoutUndefined(copyOf(operandsOf(change))), [key]: Symbol() })
@@ -137,29 +141,6 @@ function assertChange(
     return !isOperator(change[field]) || isCertain(issue, change[field], inner) ? issueOf(issue) : []
   })
   if (issues.length > 0) throw invalidDocument(name, issues)
-}
-
-/**
- * A tab that lacks a field cannot check its value. The call refuses one that no variant takes,
- * unless the document may be of a variant that strips the field.
- */
-function assertSomeVariantTakes(
-  definition: Pick<Definition, 'name' | 'schema'>,
-  change: Fields,
-  seen: () => Fields | undefined,
-  isUndecided: (field: unknown) => boolean,
-): void {
-  const known = merged({}, change)
-  mapChange(change, (value, path) => {
-    if ((path.length === 1 && !isUndecided(path[0])) || value === undefined || isOperator(value)) return
-    const tree = fieldsOf(definition)
-    const issues = tree.schemasAt(path, known).map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
-    if (issues.length === 0 || issues.includes(undefined) || tree.mayPass(path, known)) return
-    if (!tree.strips([], path[0]!, merged(seen(), change), 'some'))
-      throw invalidDocument(definition.name, [
-        { message: issues[0]!.message, path: [...path, ...issueOf(issues[0]!).path] },
-      ])
-  })
 }
 
 /** Whether an issue of an operand holds for any stored value. A bound, for example, does not. */

@@ -17,10 +17,14 @@ import { missingIn } from '../inference/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
+import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
 import { namesFor, namesOfDraft, withoutLeft } from './names.ts'
+import { withFillings } from './output.ts'
+import { assertNotRefused } from './refusals.ts'
 
 /**
  * @param packed From an outbox, or from a guest.
@@ -57,7 +61,10 @@ export function draftedEdit(
     decide: (current, stored) => (current === undefined ? plain.decide(current) : decide(current, stored)),
   })
   if (from === version) {
-    return over(edit, current => carriedOut(withNames(definition, { write, fields, names, editOf }, current)))
+    return over(edit, current => {
+      const filledEditOf = (given: Fields, run: Run) => editOf(withFillings(names?.['filled'], current, given), run)
+      return carriedOut(withNames(definition, { write, fields, names, editOf: filledEditOf }, current))
+    })
   }
   // `undefined` leaves a field with a default alone, so the base's value must not be written back.
   // A base that newer code has read comes without `made`, so the author names those fields.
@@ -82,7 +89,16 @@ export function draftedEdit(
       const based = isOld ? { ...old, base: storedFields(stored, name) } : old
       const author = namesFor(names, merged(based.base, fields))
       const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
-      return (await loadOverMigration()).migratedWrite(quiet, { ...based, author, defaults }, current, update)
+      // Only a patched field is certain to be the same in both versions.
+      const isKept = (place: Place, field: string) =>
+        place.length > 0 && !fieldsOf(definition).strips(place, field, merged(current, fields), 'every')
+      const filled = withFillings(names?.['filled'], current, old.fields, isKept)
+      return (await loadOverMigration()).migratedWrite(
+        quiet,
+        { ...based, fields: filled, author, defaults },
+        current,
+        update,
+      )
     })
   return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))
 }
@@ -101,7 +117,7 @@ interface NamedDraft {
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
 function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
   const { write, fields, names, editOf } = draft
-  const { isBlind, previewed, left, defaulted: _, ...recorded } = names ?? {}
+  const { isBlind, previewed, left, refused, defaulted: _, filled: __, ...recorded } = names ?? {}
   const digests = isArray(previewed) ? new Set(previewed) : undefined
   const doubtOf = (operand: unknown) => (digests?.has(digestOf(operand)) ? 'came from a pending draft' : undefined)
   /** The names follow from the draft alone, and not from a document that may have changed. */
@@ -118,6 +134,7 @@ function* withNames(definition: Definition, draft: NamedDraft, current: Fields):
   // The usual case: both schemas declare the same, so the draft runs like a direct call.
   if (isKnown && isSame(recorded, ownNames))
     return withoutLeft(definition, left, current, (yield* awaited(editOf(fields, { doubtOf }).decide(current)))!)
+  assertNotRefused(definition, refused, tagged)
   isExact &&= isKnown
   const own = namesFor(ownNames, tagged)
   // An author that had not seen the document knew only some names, so probe this schema alike.

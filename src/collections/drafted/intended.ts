@@ -3,7 +3,7 @@
 import { unwrap } from '../../base/errors.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
 import type { Fields } from '../format/layout.ts'
-import { isSame } from '../format/values.ts'
+import { isSame, withoutFieldAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { QueryWrite } from '../write/by-query/query-write.ts'
 import type { Edit } from '../write/edits.ts'
@@ -43,5 +43,6 @@ const deletionOf = (id: unknown): Step => ['delete', { id, names: { isBlind: tru
 
 function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): object {
   const { input: _, ...argument } = draftedArgument(definition, 'update', [id, change], recent, () => false)
-  return argument
+  // The host declines an edit that needs a default, and the page then draws one for each document.
+  return { ...argument, names: withoutFieldAt(argument.names as Fields, ['filled']) }
 }

@@ -6,13 +6,16 @@
  * would change again keeps its input, as does one with an asynchronous schema.
  */
 import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { isSame } from '../format/values.ts'
-import { withAll } from '../schema/defaults.ts'
+import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
+import { filledIn, withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { mapChange, merged, ValueSet } from '../schema/operators.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { applied, isPatch, mapChange, merged, ValueSet } from '../schema/operators.ts'
 import { drawnIn, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
 import { carriedOut } from '../schema/validation.ts'
+import type { Place } from '../schema/watched-fields.ts'
 
 /**
  * Returns the fields whose output differs from their input.
@@ -36,6 +39,70 @@ export function outputOf(definition: Definition, id: unknown, change: Fields, se
     return isOperator(value) ? operatorOf(value.kind, outputs) : outputs[0]
   })
   return Object.fromEntries([...differing].map(name => [name, output[name]]))
+}
+
+/** The defaults of an object, for a run that creates it, or that changes this tag of it. */
+type Filling = readonly [place: Place, defaults: Fields, tag?: string]
+
+/** Only the run knows whether a patch creates its object, or a tag switches the variant. */
+export function fillingsOf(definition: Definition, id: unknown, change: Fields, seen: () => Fields | undefined) {
+  const [tree, known] = [fieldsOf(definition), merged({}, change)]
+  const whole = () => ({ ...merged(seen(), change), [definition.key]: id })
+  const found: Filling[] = []
+  const visit = (fields: Fields, place: Place, shapes = tree.root): void => {
+    const fitting = tree.fitting(shapes, fields)
+    const [tag] =
+      (shapes.length > 1 &&
+        tree
+          .tagsOf(shapes)
+          .get(fitting[0]!)
+          ?.find(([name]) => fields[name] !== undefined)) ||
+      []
+    const note = (input: unknown): boolean => {
+      const parsers = parsersAt(definition, place, 'value', known, whole)
+      const [output] = fixed([input], parsers, () => parsersAt(definition, place, 'value', whole()))
+      const own = filledIn(output, input).filter(
+        ([path]) => path.length === 1 && !tree.mayBeDerived([...place, ...path]),
+      )
+      const defaults = Object.fromEntries(own.map(([[name], value]) => [name, value]))
+      return own.length > 0 && found.push(tag === undefined ? [place, defaults] : [place, defaults, tag]) > 0
+    }
+    const isNoted = place.length > 0 && note(applied(definition, {}, fields))
+    if (!isNoted && tag !== undefined) note(valueAt(whole(), place))
+    for (const [name, value] of Object.entries(fields))
+      if (isPatch(value)) visit(value.operand as Fields, [...place, name], tree.inside(fitting, name))
+  }
+  visit(change, [])
+  return found
+}
+
+/**
+ * The change with the defaults that it needs for this document.
+ * @param filled From `fillingsOf`. A guest may send anything.
+ */
+export function withFillings(
+  filled: unknown,
+  stored: Fields,
+  change: Fields,
+  isWanted: (place: Place, name: string) => boolean = () => true,
+): Fields {
+  if (!isArray(filled)) return change
+  const textOf = (place: unknown) =>
+    isArray(place) && place.every(step => typeof step === 'string') && JSON.stringify(place)
+  const byPlace = new Map(filled.filter(isArray).map(one => [textOf(one[0]), one]))
+  const visit = (fields: Fields, place: Place): Fields => {
+    const [[, defaults, tag] = [], found] = [byPlace.get(textOf(place)), valueAt(stored, place)]
+    const isNew = !isRecord(found) || (typeof tag === 'string' && fieldOf(found, tag) !== fields[tag])
+    const added = Object.entries(isNew && isRecord(defaults) ? defaults : {}).filter(
+      ([name]) => (fieldOf(fields, name) ?? fieldOf(found, name)) === undefined && isWanted(place, name),
+    )
+    const passed = Object.entries(fields).map(([name, value]) => [
+      name,
+      isPatch(value) ? operatorOf('patch', visit(value.operand as Fields, [...place, name])) : value,
+    ])
+    return Object.fromEntries([...passed, ...added])
+  }
+  return visit(change, [])
 }
 
 /** @param likely The parsers for the variant that the page has seen. */

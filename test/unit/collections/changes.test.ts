@@ -4,7 +4,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import { arrayRemove, arrayUnion, collection, open, patch } from '../../../platform/node/entry.ts'
+import { arrayRemove, arrayUnion, collection, increment, open, patch } from '../../../platform/node/entry.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
@@ -454,7 +454,7 @@ it('a draft may pass any value for a field that the shown variant lacks, as a fo
   const form = { title: 'new', url: '' }
   await db.draft.rows.update('a', form).committed
   expect(await db.collections.rows.get('a')).toEqual({ id: 'a', kind: 'note', title: 'new' })
-  expect(() => db.draft.rows.update('b', form)).toThrow('url')
+  await expect(db.draft.rows.update('b', form).committed).rejects.toThrow('url')
   expect(db.draft.rows.update('unseen', form).mutator).toBe('draft.rows.update')
 })
 
@@ -467,7 +467,92 @@ it('without migrate, an older arrayRemove of a whole element that is gone succee
   }
 })
 
+describe('a draft stores the defaults of its own page', () => {
+  const schemasOf = {
+    zod: (me: () => string) => {
+      const review = z.object({ by: z.string().default(me), stars: z.number() })
+      return z.object({ id: z.string(), review: review.extend({ reply: review.optional() }).optional() })
+    },
+    valibot: (me: () => string) => {
+      const review = { by: v.optional(v.string(), me), stars: v.number() }
+      return v.object({
+        id: v.string(),
+        review: v.optional(v.object({ ...review, reply: v.optional(v.object(review)) })),
+      })
+    },
+    arktype: (me: () => string) => {
+      const review = type({ by: ['string', '=', me], stars: 'number' })
+      return type({ id: 'string', 'review?': review.merge({ 'reply?': review }) })
+    },
+  }
+
+  it.each(Object.entries(schemasOf))('in an object that its patch creates, with %s', async (_, schemaOf) => {
+    const [page, host] = [schemaOf(() => 'page'), schemaOf(() => 'host')]
+    const argument = drafted(page, { review: patch({ stars: increment(1), reply: patch({ stars: 2 }) }) })
+    const reply = { by: 'page', stars: 2 }
+    for (const version of [1, 2]) {
+      const resultOf = async (base: Row) => (await run(host, { ...argument, base }, base, version))!['review']
+      expect(await resultOf({ id: 'a' })).toEqual({ by: 'page', stars: 1, reply })
+      expect(await resultOf({ id: 'a', review: { by: 'bob', stars: 1 } })).toEqual({ by: 'bob', stars: 2, reply })
+    }
+  })
+
+  it('in the variant to which it switches', async () => {
+    const schemaOf = (me: string) =>
+      z.discriminatedUnion('kind', [
+        z.object({ id: z.string(), kind: z.literal('open') }),
+        z.object({ id: z.string(), kind: z.literal('done'), by: z.string().default(me) }),
+      ])
+    const argument = drafted(schemaOf('page'), { kind: 'done' })
+    const resultOf = async (stored: Row) => (await run(schemaOf('host'), argument, { id: 'a', ...stored }))!['by']
+    expect([await resultOf({ kind: 'open' }), await resultOf({ kind: 'done', by: 'bob' })]).toEqual(['page', 'bob'])
+  })
+
+  it('but none that a later version has dropped', async () => {
+    const argument = { ...drafted(schemasOf.zod(newId), { review: patch({ stars: 1 }) }), base: { id: 'a' } }
+    const later = z.object({ id: z.string(), review: z.object({ stars: z.number() }).optional() })
+    expect(await run(later, argument, { id: 'a' }, 2)).toEqual({ id: 'a', review: { stars: 1 } })
+  })
+})
+
+it.each([1, [1], [[]], [[1, 1, 1]], [[['body'], 1]], [[[[1]], {}]]])('a guest may record %j in a draft', async junk => {
+  const argument = drafted(validators.zod.block, { body: patch({ text: 'new' }) })
+  const names = { ...(argument['names'] as Row), filled: junk, refused: junk, other: [] }
+  expect(await run(validators.zod.block, { ...argument, names }, block)).toMatchObject({ body: { text: 'new' } })
+})
+
 describe('an older tab', () => {
+  const union = (more: object) =>
+    z.discriminatedUnion('kind', [
+      z.object({ id: z.string(), kind: z.literal('note') }),
+      z.object({ id: z.string(), kind: z.literal('link'), ...more }),
+      z.object({ id: z.string(), kind: z.literal('file'), url: z.unknown() }),
+    ])
+  const added = { url: z.url().optional(), mirrors: z.array(z.url()).optional() }
+
+  it.each([
+    [{ url: 'https://example.com' }, { url: '' }],
+    [{ mirrors: arrayUnion('https://example.com') }, { mirrors: arrayUnion('') }],
+  ])('stores a field of its author only if the stored variant takes the value (%#)', async (valid, invalid) => {
+    const link = { id: 'a', kind: 'link' }
+    const [name] = Object.keys(valid) as [string]
+    expect(await run(union({}), drafted(union(added), valid), link)).toHaveProperty(name)
+    await expect(run(union({}), drafted(union(added), invalid), link)).rejects.toThrow(name)
+    for (const inner of [union, (more: object) => z.object({ kind: z.string(), ...more })]) {
+      const outer = (more: object) => z.object({ id: z.string(), body: inner(more) })
+      const resultOf = async (change: Row) =>
+        run(outer({}), drafted(outer(added), { body: patch(change) }), { id: 'a', body: link })
+      expect(await resultOf(valid)).toHaveProperty(['body', name])
+      await expect(resultOf(invalid)).rejects.toThrow(`body.${name}`)
+    }
+  })
+
+  it('refuses no value that only another variant refuses', async () => {
+    const argument = drafted(union(added), { url: '' })
+    expect(await run(union({}), argument, { id: 'a', kind: 'note' })).toEqual({ id: 'a', kind: 'note' })
+    expect(await run(union({}), argument, { id: 'a', kind: 'file', url: 1 })).toMatchObject({ url: '' })
+  })
+
   it('does not remove an element that differs in a field of the author', async () => {
     const listOf = (more: object) => z.object({ id: z.string(), list: z.array(z.object({ a: z.string(), ...more })) })
     const argument = drafted(listOf({ b: z.string().optional() }), { list: arrayRemove({ a: 'x', b: 'y' }) })

@@ -65,7 +65,10 @@ function operated(shape: Shape, stored: unknown, operator: Operator, run: Changi
   if (operator.$ === 'patch') {
     const object = stored ?? {}
     if (!isFields(object)) return misfit()
-    if (shape.type === 'object') return changed(shape, object, operator.fields, run, true)
+    // The call fixes the defaults of an object that its patch creates.
+    const creating: Changing = { ...run, generate: (input, field) => run.generate(input, field, false) }
+    if (shape.type === 'object')
+      return changed(shape, object, operator.fields, object === stored ? run : creating, true)
     if (shape.type !== 'record') return misfit()
     const names = Object.keys({ ...object, ...operator.fields })
     const fields = names.map((name): Field => ({ name, shape: shape.of, presence: 'optional' }))

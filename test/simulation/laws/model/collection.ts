@@ -46,7 +46,7 @@ export class Defaults {
     return made[`${id} ${name}`]!
   }
 
-  /** Only a run knows that a patch creates an object, or that a change switches the variant. */
+  /** A call that switches the variant may lack the document that shows the new defaults. */
   forgetThoseOfRun(): boolean {
     for (const change of this.changes) this.byInput.delete(change)
     return this.changes.size > 0
