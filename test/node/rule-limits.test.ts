@@ -182,11 +182,19 @@ describe('a project with its memberships', () => {
   })
 })
 
-test.each<[string, (change: Change) => unknown]>([
+const walk = (value: unknown): unknown =>
+  Array.isArray(value) ? value.map(walk) : value instanceof Object ? Object.values(value).map(walk) : value
+
+const copies: [string, (change: Change) => unknown][] = [
   ['a spread', change => ({ ...change })],
   ['a rest', ({ type: _, ...rest }) => rest],
   ['a log', change => JSON.stringify(change)],
-])('a limit holds although %s copies change.all', async (_, copy) => {
+  ['a line of text', change => Object.entries(change).map(([name, value]) => `${name}=${value}`)],
+  ['a deep walk', walk],
+  ['a loop that reads twice', change => Object.keys(change).map(n => Reflect.get(change, n) && Reflect.get(change, n))],
+]
+
+test.each(copies)('a limit holds although %s copies change.all', async (_, copy) => {
   const { db } = await start(async (_, change, read) => {
     copy(change)
     return (await count(read)) < 3 || refused.reason
@@ -197,6 +205,16 @@ test.each<[string, (change: Change) => unknown]>([
 test('a rule may add the operations of a copy of its change', async () => {
   const { db } = await start(async (_, { ...copy }, read) => (await count(read)) + copy.all.length <= 3)
   await db.collections.loans.insertMany(loansOf(3))
+})
+
+test.each(copies)('after %s, a rule may still add operations that are valid only together', async (_, copy) => {
+  const { db } = await start(async (_, change, read) => {
+    copy(change)
+    return (change.all.length === 2 && (await count(read)) + change.all.length <= 2) || refused.reason
+  })
+  const { loans } = db.collections
+  await loans.insertMany(loansOf(2))
+  await expect(loans.insertMany(loansOf(4).slice(2))).rejects.toMatchObject(refused)
 })
 
 test('a write may replace all documents of a minimum, but not only delete them', async () => {

@@ -77,6 +77,8 @@ interface Seen {
   readonly queried: readonly Queried[]
   /** `change.all` */
   readonly all: boolean
+  /** `change.all`, after the rule has listed the fields of its change. */
+  readonly listed: boolean
   /** `read.after` */
   readonly after: boolean
 }
@@ -85,6 +87,8 @@ interface RunOptions {
   /** Whether the rule has looked at a document that is not validated yet. */
   readonly isEarly?: () => boolean
   readonly report?: RulesHost['report']
+  /** `change.all` has only the operation itself. */
+  readonly isAlone?: boolean
 }
 
 /** Stands for the result of a rule that has thrown. */
@@ -153,16 +157,22 @@ export class WriteRules {
       const group = collection === undefined ? `keys of ${rule}` : `documents of ${collection}`
       return { ...op, group, queried: seen !== undefined && allowed && !adding.has(rule) ? seen.queried : [] }
     })
+    const before = this.readerOf(write, all)
+    const allowsAlone = async (i: number, reader: WriteReader): Promise<boolean> =>
+      (await this.verdictOn(write, all, i, reader, { isAlone: true, report: () => {} })).allowed
     const judgeIn = (tx: CoreTransaction) => {
       const reader = this.readerOf({ ...write, state: tx }, all)
       return async (i: number): Promise<Decision | undefined> => {
         const { rule, seen } = decisions[i]!
         const crashes: unknown[] = []
         const again = await this.verdictOn(write, all, i, reader, { report: crash => crashes.push(crash) })
+        // A log changes no verdict. So a rule uses `all` if a shorter list changes its verdict.
+        const usesAll =
+          !again.allowed && again.seen!.listed && ((await allowsAlone(i, reader)) || !(await allowsAlone(i, before)))
         // The rule may have caught the error of a read.
         tx.assertOpen()
         if (tx.reads.hasOuterFailed) throw tooManyReads(rule!)
-        if (again.allowed || again.seen!.all) return undefined
+        if (again.allowed || again.seen!.all || usesAll) return undefined
         // The rule may allow for the rest of the write, as with `count + 1`.
         if (seen!.after) return void this.warn(rule!)
         return { ...again, crash: crashes[0] }
@@ -222,7 +232,7 @@ export class WriteRules {
     all: Change['all'],
     position: number,
     reader: WriteReader,
-    { isEarly, report = this.host.report }: RunOptions = {},
+    { isEarly, isAlone, report = this.host.report }: RunOptions = {},
   ): Promise<Decision> {
     const one = all[position]!
     const { key, collection } = one
@@ -238,10 +248,8 @@ export class WriteRules {
     const { name, rule } = named
     await pause()
     const before = { reads: reader.reads.length, queried: reader.queried.length, afters: reader.afters }
-    let hasSeenAll = false
-    const change = withAll(one, all, () => {
-      hasSeenAll = true
-    })
+    const looks = { all: false, listed: false }
+    const change = withAll(one, isAlone ? [one] : all, looks)
     const verdict = await reader
       .run(this.host, name, who, user => rule.allow(user, change, reader))
       .catch(error => !isEarly?.() && this.failureOf(error, name, report))
@@ -250,7 +258,7 @@ export class WriteRules {
     const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : fallback
     const seen = {
       queried: reader.queried.slice(before.queried),
-      all: hasSeenAll,
+      ...looks,
       after: reader.afters > before.afters,
     }
     return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before.reads), returned: verdict, seen }
@@ -270,26 +278,19 @@ export class WriteRules {
 }
 
 /**
- * A rule that looks at `change.all` is not replayed. A spread or a log reads that property too, and
- * must not switch a limit off. So a copy gets a list that counts as seen only when it is used.
+ * A spread or a log lists the fields of a change, and then reads `all` like any other. That must
+ * not switch a limit off, so such a look counts only as `listed`.
  */
-function withAll(one: Omit<Change, 'all'>, all: Change['all'], onSeen: () => void): Change {
-  let isCopying = false
-  const get = (list: object, name: string | symbol): unknown => {
-    if (name === 'toJSON') return () => all
-    onSeen()
-    return Reflect.get(list, name)
-  }
+function withAll(one: Omit<Change, 'all'>, all: Change['all'], seen: { all: boolean; listed: boolean }): Change {
+  let isListed = false
   const others = {
     get all() {
-      if (!isCopying) onSeen()
-      const list = isCopying ? new Proxy(all, { get }) : all
-      isCopying = false
-      return list
+      seen[isListed ? 'listed' : 'all'] = true
+      return all
     },
   }
   const ownKeys = (change: object): (string | symbol)[] => {
-    isCopying = true
+    isListed = true
     return Reflect.ownKeys(change)
   }
   // A spread would look at the document.
