@@ -145,6 +145,13 @@ describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth =
     ['z.any().transform(v => JSON.stringify(v))', [1], { v: '[1]' }],
     ['z.any()', 1067, { v: '1067' }, 'string'],
     ['z.any().optional()', 1, {}, 'skip'],
+    ['z.date().nullable().catch(null)', '2026-02-01', { v: day }],
+    ['z.number().optional().catch(5)', null, {}],
+    ['z.number().max(9).catch(0)', 10, refused('fallback')],
+    ['z.array(z.date()).catch([])', ['2026-02-01'], refused('fallback')],
+    ['z.array(z.date()).catch([])', ['2026-02-01'], { v: [day] }, 'date'],
+    ['z.object({ x: z.number(), y: z.number().default(2) }).catch({ x: 1, y: 2 })', { x: 1 }, { v: { x: 1, y: 2 } }],
+    ['z.string().nullable()', '\\N', { v: '\\N' }],
   ])('%s with %j', async (schema, v, expected, type) => {
     const row: { id: string; a?: object } = { id: 'a', ...wrap({ v }) }
     const text = depth === 'cell' ? `id,a\na,"${JSON.stringify(row.a).replaceAll('"', '""')}"` : JSON.stringify(row)
@@ -153,6 +160,66 @@ describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth =
     if ('cause' in expected) expect([stored, err]).toEqual([[], has(`${expected.cause}`)])
     else expect(stored, err).toEqual([{ id: 'a', ...wrap(expected) }])
   })
+})
+
+test.each(['null', 'undefined', '[]', '{}', '0', 'false', 'true', "''", 'new Date(0)'])(
+  'the fallback %s changes no valid cell',
+  async fallback => {
+    const columns = [
+      ['z.number()', '36', '0'],
+      ['z.bigint()', '36', '9007199254740993'],
+      ['z.boolean()', 'yes', 'false'],
+      ['z.date()', '2026-02-01', '1970-01-01'],
+      ['z.string().trim()', '" a "', '0'],
+      ['z.string().nullable()', '36', '\\N'],
+      ['z.union([z.number(), z.boolean()])', '1', 'true'],
+      ['z.array(z.number())', '[1]', '[]'],
+      ['z.object({ x: z.number().optional() })', '"{""x"":1}"', '{}'],
+    ]
+    const rows = [1, 2].map(id => [id, ...columns.map(column => column[id])])
+    const text = [['id', ...columns.map((_, at) => `v${at}`)], ...rows].join('\n')
+    const outcome = async (end: string) => {
+      folder.remove()
+      folder = temporaryFolder()
+      return imported(text, ...withRules(`id: z.number(), ${columns.map(([type], at) => `v${at}: ${type}${end}`)}`))
+    }
+    const plain = await outcome('')
+    expect(plain.stored).toHaveLength(2)
+    expect(await outcome(`.catch(${fallback})`)).toEqual(plain)
+  },
+)
+
+describe.each(['\\N', 'NULL', 'null'])('the null mark %s', mark => {
+  test.each<[string | undefined, object | undefined, ...string[]]>([
+    ['z.string().nullable()', { v: null }],
+    ['z.string().optional()', {}],
+    ['z.any()', { v: null }],
+    ['z.string()', undefined],
+    ['z.coerce.string()', undefined],
+    [undefined, { v: null }],
+    [undefined, { v: null }, '--typed'],
+    ['z.string()', { v: mark }, '--type', 'v=string'],
+  ])('is never text without a note: %s %j %s', async (schema, missing, ...flags) => {
+    const rules = schema === undefined ? ['--key', 'id'] : withRules(`id: z.string(), v: ${schema}`)
+    const { stored, reports } = await imported(`id\tv\na\t${mark}\nb\tx\n`, ...rules, ...flags)
+    const expected = mark === '\\N' ? missing : { v: mark }
+    expect(stored.slice(0, -1)).toEqual(expected === undefined ? [] : [{ id: 'a', ...expected }])
+    if (expected === undefined) expect(reports).toEqual({ 2: has('v=string') })
+    else expect(reports).toEqual(stored[0].v === mark ? { 2: has('stored as text') } : {})
+  })
+})
+
+test.each(['z.string()', 'z.coerce.string()'])('a number of JSON keeps its digits in %s', async type => {
+  const numbers = ['1.10', '1.1', '1.0', '1', '12E3', '-0', '0.12345678901234567890', '9007199254740993']
+  const rules = withRules(`id: z.string(), a: z.object({ n: z.number(), s: z.string(), v: z.array(${type}) })`)
+  const a = `{"n":1.10,"s":"\\"2.0","v":[${numbers}]}`
+  const row = `{"id":"x","a":${a}}`
+  for (const text of [row, `{"id":"x","document":${row}}`, `id,a\nx,"${a.replaceAll('"', '""')}"`])
+    expect(await imported(text, ...rules)).toEqual({
+      status: 0,
+      stored: [{ id: 'x', a: { n: 1.1, s: '"2.0', v: numbers } }],
+      reports: {},
+    })
 })
 
 test('without a schema, JSON keeps its types, except for the dates of stored documents', async () => {

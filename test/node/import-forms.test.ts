@@ -294,7 +294,7 @@ describe('--typed', () => {
   }
 
   test.each<[string, string[], string[], unknown[], RegExp | undefined]>([
-    [',', ['TRUE', 'False', 'true', 'NULL'], [], [true, false, true, 'NULL'], undefined],
+    [',', ['TRUE', 'False', 'true', 'NULL'], [], [true, false, true, 'NULL'], /line 5: NULL .* as text/],
     [',', ['1.200', '0.5'], [], [1.2, 0.5], undefined],
     [',', ['47.376', '46.200'], [], [47.376, 46.2], /47.376 .* decimal point/],
     [',', ['1,200.50', '1,200', '7'], [], [1200.5, 1200, 7], /read as 1200.50/],

@@ -47,7 +47,8 @@ export interface Destination {
   /** The field with the id. */
   readonly key: string
   ofTable(columns: readonly TableColumn[]): Result<RowReader>
-  ofJson(value: unknown, line: number): Promise<Result<ImportedRecord>>
+  /** @param text The JSON that has this value. */
+  ofJson(value: unknown, line: number, text: string): Promise<Result<ImportedRecord>>
   /** Called after the last row. */
   end(): void
   /** Stores all documents, or none. */

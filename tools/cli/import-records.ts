@@ -94,7 +94,7 @@ async function* documentsFor(
     yield {
       number: line.number,
       bytes: text.length,
-      record: value.ok ? destination.ofJson(value.value, line.number) : value,
+      record: value.ok ? destination.ofJson(value.value, line.number, text) : value,
     }
     last = { number: line.number, cells: value.ok ? Object.values(value.value ?? {}) : [] }
   }

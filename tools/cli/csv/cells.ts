@@ -5,7 +5,7 @@
  */
 import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type Census, isCode, isLetterCode } from './census.ts'
+import { type Census, isCode, isLetterCode, isNull } from './census.ts'
 import { type DecimalMark, hasUnit, isAmbiguous, numberWith, plain } from './notation.ts'
 
 /** How the numbers of a column are read, and on what grounds. */
@@ -140,13 +140,23 @@ export class ColumnReader {
     // A failed attempt at JSON costs more than all the rest of a cell.
     const parsed = /^\s*(?:[[{"]|null\s*$|-?\d[\d.e+-]{99})/i.test(text) ? parseValue(text) : undefined
     const value = parsed?.ok ? parsed.value : text
-    if (typeof value === 'string' && value.trim() !== '' && (this.hasNumbers || hasUnit(value)))
+    if (typeof value === 'string' && value.trim() !== '' && !isNull(value) && (this.hasNumbers || hasUnit(value)))
       this.once(
         line,
         'text',
         `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`,
       )
     return { ok: true, value }
+  }
+
+  /** @param stored What a cell has become. */
+  noteNullMark(stored: unknown, line: number): void {
+    if (typeof stored === 'string' && isNull(stored))
+      this.once(
+        line,
+        'null',
+        `${stored.trim()} in ${this.name} is stored as text; if it means no value, empty such cells`,
+      )
   }
 
   private once(line: number, kind: string, text: string): void {

@@ -188,6 +188,7 @@ class Table {
         ? column.typed(cell, number)
         : (column.number(cell, number) ?? parseValue(cell))
     if (!value.ok) return value
+    column.noteNullMark(value.value, number)
     return { ok: true, value: { key: [...this.options.prefix, ...(key.value as KeyPart[])], value: value.value } }
   }
 
@@ -198,6 +199,7 @@ class Table {
       const value = options.typed && names[at] !== '' ? column.typed(cells[at]!, number) : undefined
       if (value?.ok === false) return value
       values.push(value === undefined ? cells[at] : value.value)
+      column.noteNullMark(values[at], number)
     }
     const key = [...options.prefix]
     for (const at of this.keyColumns as number[]) {

@@ -17,7 +17,7 @@ import { usage } from '../exit-status.ts'
 import type { Destination, FieldType, ImportedRecord, ImportOptions, TableColumn } from '../import-input.ts'
 import { serverVersionOf } from '../stored-collections.ts'
 import type { Target } from '../target.ts'
-import { type Column, type Field, fieldAt, nameOf, partsOf, type Reading, rowOf, typeOf } from './fields.ts'
+import { type Column, type Field, fieldAt, nameOf, partsOf, type Reading, rowOf, typeOf, writtenIn } from './fields.ts'
 import { fitToSchema } from './fit.ts'
 import { validatorAt, validatorOf } from './validator.ts'
 
@@ -84,7 +84,7 @@ export async function destinationIn(
   const needsRules = (field: string, mayBeNoText: boolean): boolean =>
     schema === undefined && serverVersion !== undefined && !stored.has(field) && (stored.size > 0 || mayBeNoText)
 
-  async function recordOf(fields: readonly Field[]): Promise<Result<ImportedRecord>> {
+  async function recordOf(fields: readonly Field[], onFit?: (output: Fields) => void): Promise<Result<ImportedRecord>> {
     const fitted = await fitToSchema(rowOf(fields), schema)
     if (!fitted.ok) return fitted
     const id = fieldOf(fitted.value.output, key) ?? ''
@@ -93,6 +93,7 @@ export async function destinationIn(
       return invalidKey(
         `a spreadsheet has rounded the id to ${id}; save that column as text, or pass --type "${key}=string"`,
       )
+    onFit?.(fitted.value.output)
     // The write runs the schema of `--rules` again.
     return { ok: true, value: { key: [id as KeyPart], value: own ? fitted.value.input : fitted.value.output } }
   }
@@ -141,17 +142,25 @@ export async function destinationIn(
       const readers = columns.map((column, at) => readerOf(column, names[at]!, types.get(at)))
       return {
         ok: true,
-        value: (cells, line) => recordOf(readers.flatMap((read, at) => read?.(cells[at]!, line) ?? [])),
+        value: (cells, line) =>
+          recordOf(
+            readers.flatMap((read, at) => read?.(cells[at]!, line) ?? []),
+            output => {
+              for (const [at, { reader }] of columns.entries()) reader.noteNullMark(fieldOf(output, names[at]!), line)
+            },
+          ),
       }
     },
-    async ofJson(value, line) {
+    async ofJson(value, line, text) {
       if (!isRecord(value)) return invalidValue('the record is not a JSON object')
       const fields = known.includes('document') ? value : unwrapped(value, key)
       const unknown = Object.keys(fields).find(
         name => fields[name] !== null && !named.has(name) && needsRules(name, false),
       )
+      const whole = writtenIn(text)
+      const written = fields === value ? whole : () => fieldOf(whole(), 'document')
       return unknown === undefined
-        ? recordOf(partsOf([], fields, readingOf(line)))
+        ? recordOf(partsOf([], fields, readingOf(line), written))
         : invalidValue(unknownField(unknown))
     },
     end() {

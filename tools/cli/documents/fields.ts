@@ -1,6 +1,6 @@
 /** What a cell of CSV, or a value of JSON, can mean as the field of a document. */
-import { isRecord, type Path } from '../../../src/collections/format/values.ts'
-import { invalidValue, parseValue, valueToText } from '../../../src/index.ts'
+import { fieldOf, isRecord, type Path } from '../../../src/collections/format/values.ts'
+import { invalidValue, parseJson, parseValue, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import type { ColumnReader } from '../csv/cells.ts'
 import { isJson, isNull } from '../csv/census.ts'
@@ -84,13 +84,26 @@ export interface Reading extends DateOptions {
   columnOf(path: Path, value: unknown): Column | undefined
 }
 
+/** Returns a value of JSON with each number as it is written: 1.10 is not "1.1". */
+export type Written = () => unknown
+
+export function writtenIn(json: string): Written {
+  let parsed: Result<unknown> | undefined
+  const tokens = /("[^"\\]*(?:\\.[^"\\]*)*")|-?\d[\d.e+-]*/gi
+  return () => {
+    parsed ??= parseJson(json.replace(tokens, (token, string) => string ?? `"${token}"`))
+    return parsed.ok ? parsed.value : undefined
+  }
+}
+
 /** The fields of an object, or the elements of a list. */
-export function partsOf(path: Path, whole: unknown, reading: Reading): Field[] {
+export function partsOf(path: Path, whole: unknown, reading: Reading, written?: Written): Field[] {
   const parts = Array.isArray(whole) ? [...whole.entries()] : isRecord(whole) ? Object.entries(whole) : []
   return parts.flatMap(([step, value]) => {
     const own = [...path, step]
     const column = reading.columnOf(own, value)
-    return column === undefined ? [] : fieldAt(own, { value, isCell: false }, column, reading)
+    const part = { value, isCell: false, written: () => fieldOf(written?.(), step) }
+    return column === undefined ? [] : fieldAt(own, part, column, reading)
   })
 }
 
@@ -105,7 +118,7 @@ export const rowOf = (fields: readonly Field[]): Field => ({
 /** A value of JSON means itself first. Otherwise it is read as the cell with its text would be. */
 export function fieldAt(
   path: Path,
-  { value, isCell }: { readonly value: unknown; readonly isCell: boolean },
+  { value, isCell, written }: { readonly value: unknown; readonly isCell: boolean; readonly written?: Written },
   { reader, type, isFixed, isInferred }: Column,
   reading: Reading,
 ): Field {
@@ -114,6 +127,7 @@ export function fieldAt(
   const text = hasText ? String(value) : ''
   const readAs = (type: FieldType) => {
     if (type === own) return is(value)
+    if (own === 'number' && type === 'string' && typeof written?.() === 'string') return is(written())
     // The decimal mark of the file does not apply to a number of JSON.
     if (own === 'number' && type === 'bigint') return Number.isSafeInteger(value) ? is(BigInt(text)) : undefined
     return hasText ? read({ text, line: reading.line }, type, reader, reading) : undefined
@@ -127,6 +141,8 @@ export function fieldAt(
       const isText = isFixed && type !== undefined ? type === 'string' || (!isCell && type === 'json') : !isCell
       return void (yield* isText ? [is(value), ...missing] : [...missing, is(value)])
     }
+    // PostgreSQL and MySQL write a backslash of a text twice, so this is no text of theirs.
+    if (isCell && text.trim() === '\\N' && (isInferred || type !== 'string')) return void (yield* missing.toReversed())
     const wouldChange = isInferred && (type === 'number' || type === 'bigint') && reader.isCode(text)
     if (wouldChange && isFixed && isCell) {
       const name = nameOf(path)
@@ -152,6 +168,6 @@ export function fieldAt(
     meanings: meanings(),
     // The schema may take a number for the milliseconds of a date.
     as: type => readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value)),
-    partsOf: meaning => partsOf(path, meaning, reading),
+    partsOf: meaning => partsOf(path, meaning, reading, own === 'string' ? writtenIn(text) : written),
   }
 }

@@ -2,12 +2,13 @@
  * Chooses the meanings of a row's fields that its schema accepts, at every depth. Standard Schema
  * does not tell the type of a field, so each one that the schema refuses moves on to its next
  * meaning. A schema may also accept a field and drop it, or coerce it: "false" to true, and `null`
- * to 0. Trials with other values tell that from a transform that the app has meant.
+ * to 0, or replace it by the fallback of a `catch`. Trials with other values tell that from a
+ * transform that the app has meant.
  */
 import { inspect, isDeepStrictEqual } from 'node:util'
 import type { Issue } from '../../../src/base/errors.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord, withValueAt } from '../../../src/collections/format/values.ts'
+import { fieldOf, isRecord, valueAt, withValueAt } from '../../../src/collections/format/values.ts'
 import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
@@ -68,10 +69,23 @@ class Choice {
     )
   }
 
+  /** Whether this output has all of the input. Defaults may have added fields. */
+  isKeptIn(output: unknown): boolean {
+    const { value, parts } = this
+    if (!Array.isArray(value) && !isRecord(value)) return value === undefined || isDeepStrictEqual(value, output)
+    return this.isShapedLike(output) && [...parts].every(([step, part]) => part.isKeptIn(fieldOf(output, step)))
+  }
+
+  isShapedLike(output: unknown): boolean {
+    return Array.isArray(this.value) ? Array.isArray(output) && output.length === this.parts.size : isRecord(output)
+  }
+
   /** The first meanings of a cell are its text and what that looks like. Either may be intended. */
   get failure(): string {
     const [first = '', second = first] = this.causes
     if (this.field.isCell && isBlank(this.value)) return `${first} (the cell is empty)`
+    if (this.field.isCell && this.value === undefined)
+      return `${first} (the cell is a null mark; if it is text, add --type "${nameOf(this.field.path)}=string")`
     if (first === second) return first
     return this.field.isCell ? `${second} (read in another way, ${first})` : `${first} (read in another way, ${second})`
   }
@@ -127,7 +141,7 @@ function coerced(value: unknown, type: Exclude<FieldType, 'json'>): unknown {
 
 /** What a schema has changed in a row that it accepts. */
 class Losses {
-  /** Missing values that have become 0, 1970 or "null". */
+  /** Missing values that have become 0, 1970 or "null", and values that have become a fallback. */
   readonly invented: Issue[] = []
   /** The coerced fields, each with its meaning in the type that the schema has given it. */
   readonly coerced = new Map<Choice, unknown>()
@@ -135,6 +149,7 @@ class Losses {
   private readonly input: Fields
   /** The elements of a list share a trial, because each takes a validation of the whole row. */
   private readonly trials = new Map<string, Fields | undefined>()
+  private readonly fallbacks = new Map<string, unknown>()
 
   constructor(schema: Validator, input: Fields) {
     this.schema = schema
@@ -142,9 +157,8 @@ class Losses {
   }
 
   /** Returns why the row is refused. */
-  async find({ value, parts }: Choice, output: unknown): Promise<string | undefined> {
-    const isAlike = Array.isArray(value) ? Array.isArray(output) && output.length === parts.size : isRecord(output)
-    for (const [step, part] of isAlike ? parts : []) {
+  async find(choice: Choice, output: unknown): Promise<string | undefined> {
+    for (const [step, part] of choice.isShapedLike(output) ? choice.parts : []) {
       const failure = Object.hasOwn(output as object, step)
         ? await this.changed(part, fieldOf(output, step))
         : await this.dropped(part)
@@ -166,6 +180,11 @@ class Losses {
   private async changed(choice: Choice, made: unknown): Promise<string | undefined> {
     const { field, value } = choice
     const type = typeOf(made)
+    if (!choice.isKeptIn(made) && (await this.isFallback(field, made))) {
+      const fix = 'correct the value, or name the types of its fields with --type'
+      this.invented.push({ path: field.path, message: `the schema would store its fallback ${inspect(made)}; ${fix}` })
+      return undefined
+    }
     if (type === 'json') return this.find(choice, made)
     if (type === undefined || type === typeOf(value)) return undefined
     const isCoerced = isDeepStrictEqual(made, coerced(value, type))
@@ -183,6 +202,16 @@ class Losses {
     if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
     this.coerced.set(choice, meant.value)
     return undefined
+  }
+
+  /** Whether the schema makes the same of a value that no type accepts. */
+  private async isFallback({ path }: Field, made: unknown): Promise<boolean> {
+    const key = `${typeOf(made)} ${nameOf(path)}`
+    if (!this.fallbacks.has(key)) {
+      const { output } = await this.schema.validate({ input: withValueAt(this.input, path, strange) })
+      this.fallbacks.set(key, output === undefined ? strange : valueAt(output, path))
+    }
+    return isDeepStrictEqual(made, this.fallbacks.get(key))
   }
 
   /** The output if the field had this value. Undefined: the schema refuses that. */
