@@ -74,6 +74,6 @@ it.each([true, false])('an async change may wait for a later draft (atomic: %s)'
     await db.draft.others.put({ id, done: true }).committed
     return { id, done: false }
   }
-  expect(await tasks.updateMany(done, change, { atomic })).toEqual({ count: 3 })
+  expect(await tasks.updateMany(done, change as never, { atomic })).toEqual({ count: 3 })
   expect(await others.count()).toBe(3)
 })
