@@ -246,7 +246,13 @@ function encodeBuiltIn(writer: ByteWriter, value: object, path: ValuePath): void
   const content = isDirectInstance(value) ? contentOf(value) : undefined
   if (content === undefined && isBlob(value)) return encodeBlob(writer, value, path)
   if (isOperator(value)) throw new HarmonyError('VALIDATION', `${pathOf(path)}: ${misplaced(value)}`)
-  if (content === undefined) throw invalid(path, `is ${kindOf(value)}`, '; convert it to a plain object or a string')
+  if (content === undefined) {
+    const base = [Map, Set, Date].find(builtIn => value instanceof builtIn)
+    const advice = base
+      ? `it is no plain ${base.name}, so copy it with new ${base.name}()`
+      : 'convert it to a plain object or a string'
+    throw invalid(path, `is ${kindOf(value)}`, `; ${advice}`)
+  }
   switch (content.kind) {
     case 'Date':
       writer.u8(tagDate).f64(content.ms)
@@ -293,8 +299,8 @@ type Content =
   | { readonly kind: 'Set'; readonly items: readonly unknown[] }
 
 /**
- * Calls the methods of the built-in classes, which ignore what an object claims to be and throw if
- * it is of another kind.
+ * The methods of the built-in classes throw for an object that only claims to be of their kind.
+ * Maps and sets are read with their own methods, which also work for those of Vue and MobX.
  */
 function contentOf(value: object): Content | undefined {
   try {
@@ -304,9 +310,9 @@ function contentOf(value: object): Content | undefined {
       case '[object ArrayBuffer]':
         return { kind: 'ArrayBuffer', bytes: new Uint8Array(value as ArrayBuffer) }
       case '[object Map]':
-        return { kind: 'Map', entries: [...Map.prototype.entries.call(value)] }
+        return { kind: 'Map', entries: [...(value as Map<unknown, unknown>).entries()] }
       case '[object Set]':
-        return { kind: 'Set', items: [...Set.prototype.values.call(value)] }
+        return { kind: 'Set', items: [...(value as Set<unknown>).values()] }
       default:
         return undefined
     }
