@@ -10,6 +10,7 @@ import type { CoreReadOptions } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
 import { noteCollection } from '../database/equal-results.ts'
+import { Handle } from '../database/handle.ts'
 import { paced } from '../database/pacing.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
@@ -48,12 +49,13 @@ const lostSnapshotsMax = 8
 
 const liveCalls: Readonly<Record<string, string>> = { list: 'live', one: 'liveOne', count: 'liveCount' }
 
-export class DocumentCollection implements Collection<Fields, Fields, unknown, GivenQuery> {
+export class DocumentCollection extends Handle implements Collection<Fields, Fields, unknown, GivenQuery> {
   private readonly space: CollectionSpace
   private readonly definition: Definition
   private readonly reader: EntriesReader
 
   constructor(space: CollectionSpace, definition: Definition) {
+    super()
     this.space = space
     this.definition = definition
     this.reader = new EntriesReader(space.source)

@@ -16,6 +16,7 @@ import { KeyMap } from '../base/key-map.ts'
 import { keysOf } from '../core-ports/entries.ts'
 import { invalid, readDefaults } from '../core-ports/options.ts'
 import type { DraftedWrite, TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
+import { Handle } from '../database/handle.ts'
 import { EntriesReader, type ReadSource } from '../database/reader.ts'
 import { versionOf } from '../raft-group/versioned.ts'
 import { draftedEdit } from './drafted/edit.ts'
@@ -132,13 +133,14 @@ interface Part {
   readonly onFailed: OnFailed
 }
 
-class DocumentsInTransaction implements TransactionCollection<Fields, Fields, unknown, GivenQuery> {
+class DocumentsInTransaction extends Handle implements TransactionCollection<Fields, Fields, unknown, GivenQuery> {
   private readonly part: Part
   private readonly definition: Definition
   private readonly reader: EntriesReader
   private readonly source: ReadSource
 
   constructor(part: Part, definition: Definition) {
+    super()
     this.part = part
     this.definition = definition
     this.source = withoutLockedCatalog(part.access)

@@ -38,11 +38,12 @@ import type {
 import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'
+import { Handle } from './handle.ts'
 import { Joins } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'
 import type { Merges } from './merge/merges.ts'
 
-export class ClusterFacade implements Cluster {
+export class ClusterFacade extends Handle implements Cluster {
   private readonly core: Backend
   private readonly assertOpen: () => void
   private readonly joins: Joins
@@ -51,6 +52,7 @@ export class ClusterFacade implements Cluster {
   private readonly addressOf: LayersAbove['addressOf']
 
   constructor(core: Backend, assertOpen: () => void, merges: Merges | undefined, addressOf?: LayersAbove['addressOf']) {
+    super()
     this.addressOf = addressOf
     this.core = core
     this.merges = merges

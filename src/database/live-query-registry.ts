@@ -15,7 +15,8 @@ import { roughOps } from '../raft-group/additions/addition.ts'
 import type { AwaitedRuns } from './awaited-runs.ts'
 import { writeInOrder } from './blob-writes.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
-import { type LiveQuery, type LiveRead, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
+import { LiveFunctions, type LiveRead } from './live-functions.ts'
+import { type LiveQuery, LiveResult, type LiveSource, tellListeners } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 
 /** What keeps the results of one space up to date. */
@@ -147,7 +148,13 @@ export class LiveQueryRegistry {
     if (typeof read !== 'function') throw invalid(`live takes a function that reads, not ${shown(read)}`)
     // The id includes the function's text: a hot update brings another one under the same key.
     const id = `${keyText(encodeValue(key, 'key'))} ${read}`
-    return this.get(id, { read: bindContext(read), about: { call: 'db.live', args: [key] } })
+    const bound = bindContext(read)
+    const known = this.byId.get(id)?.source
+    if (known !== undefined && 'functions' in known) {
+      if (known.functions.isSuspect) this.byId.delete(id)
+      else known.functions.latest = bound
+    }
+    return this.get(id, { functions: new LiveFunctions(bound), about: { call: 'db.live', args: [key] } })
   }
 
   /**

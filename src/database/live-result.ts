@@ -1,7 +1,6 @@
 /** One live result: the object that callers hold, and how it is kept up to date. */
 
 import type { Live } from '../api/live-types.ts'
-import type { LiveState } from '../api/types.ts'
 import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { isHarmonyError } from '../base/errors.ts'
@@ -9,8 +8,8 @@ import { isCacheMiss } from '../core-ports/cache-miss.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import type { CoreOp, CoreSnapshot, Data, LiveOverlay } from '../core-ports/ports.ts'
 import type { RangeSet } from '../core-ports/range-set.ts'
-
-export type LiveRead = (state: LiveState) => unknown
+import { Handle } from './handle.ts'
+import type { LiveFunctions } from './live-functions.ts'
 
 /** What a commit does to a result. `due`: it has to be read again. */
 export type LiveEffect = 'none' | 'changed' | 'due'
@@ -57,7 +56,7 @@ export interface LiveCall {
   readonly args: readonly unknown[]
 }
 
-export type LiveSource = ({ readonly read: LiveRead } | { readonly open: OpenLive }) & {
+export type LiveSource = ({ readonly functions: LiveFunctions } | { readonly open: OpenLive }) & {
   readonly about?: LiveCall | undefined
 }
 
@@ -78,7 +77,7 @@ interface ResultKeeper {
   untilStalled?(): Promise<void> | 'now' | undefined
 }
 
-export class LiveResult implements Live<unknown> {
+export class LiveResult extends Handle implements Live<unknown> {
   /** Equal for equal queries. */
   readonly id: string
   readonly source: LiveSource
@@ -98,6 +97,7 @@ export class LiveResult implements Live<unknown> {
   private early: { readonly of: readonly unknown[]; readonly promise: Promise<unknown> } | undefined
 
   constructor(id: string, source: LiveSource, keeper: ResultKeeper) {
+    super()
     this.id = id
     this.source = source
     this.keeper = keeper
@@ -166,9 +166,12 @@ export class LiveResult implements Live<unknown> {
     const call = bindContext(() => listener(this.value))
     call() // first, so that a listener that throws is not subscribed
     this.listeners.add(call)
+    const release = 'functions' in this.source ? this.source.functions.retain() : undefined
     this.keeper.use(this)
     return () => {
-      if (this.listeners.delete(call)) this.keeper.use(this)
+      if (!this.listeners.delete(call)) return
+      release?.()
+      this.keeper.use(this)
     }
   }
 

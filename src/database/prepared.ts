@@ -12,6 +12,7 @@ import { idOf, invalid, shown, signalOf, timeoutOf } from '../core-ports/options
 import { asPeer } from '../core-ports/peers-only.ts'
 import type { CorePrepare, Data, Preparing } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
+import { Handle } from './handle.ts'
 
 const holdMsDefault = 60_000
 const holdMsMax = 24 * 60 * 60_000
@@ -24,11 +25,12 @@ export function prepareOptions(options: PrepareOptions | undefined): CorePrepare
   return { id: id === undefined ? undefined : idOf(id), holdMs: Math.ceil(holdMs) }
 }
 
-export class PreparedFacade implements PreparedTransactions {
+export class PreparedFacade extends Handle implements PreparedTransactions {
   private readonly core: Data
   private readonly assertOpen: () => void
 
   constructor(core: Data, assertOpen: () => void) {
+    super()
     this.core = core
     this.assertOpen = assertOpen
   }

@@ -38,6 +38,7 @@ import { onlyOf } from '../core-ports/own-row.ts'
 import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core-ports/ports.ts'
 import type { LockMode } from '../locks/lock-kinds.ts'
 import { unlessAborted } from './abort.ts'
+import { Handle } from './handle.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
 
 /** Lets reads use the data of this device while there is no quorum (`OpenOptions.offline`). */
@@ -242,11 +243,12 @@ export class EntriesReader implements Reader {
 }
 
 /** A source that users read from: it has the public methods of its reader. */
-export abstract class ReadableSource implements Reader, ReadSource {
+export abstract class ReadableSource extends Handle implements Reader, ReadSource {
   protected readonly reader: EntriesReader
 
   /** @param noConsistency As for `EntriesReader`. */
   constructor(noConsistency?: string) {
+    super()
     this.reader = new EntriesReader(this, noConsistency)
   }
 

@@ -20,6 +20,7 @@ import { isEmptyRange } from '../core-ports/encoding/range.ts'
 import { EntryReader, mayShare, ownEntries } from '../core-ports/entries.ts'
 import { aborted, invalid } from '../core-ports/options.ts'
 import type { CorePage, CoreScan } from '../core-ports/ports.ts'
+import { Handle } from './handle.ts'
 
 /**
  * Iterating over pages costs a tenth of an async generator over single entries. Decoding a page of
@@ -52,11 +53,12 @@ export interface ScanSource<V> {
 
 type Position = CoreScan['continuation']
 
-export class PagedScan<V> implements Scan<V> {
+export class PagedScan<V> extends Handle implements Scan<V> {
   private readonly source: ScanSource<V>
   private place: () => string
 
   constructor(source: ScanSource<V>, cursor: string) {
+    super()
     this.source = source
     this.place = () => cursor
   }

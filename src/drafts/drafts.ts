@@ -8,6 +8,7 @@ import { outsideScope } from '../base/async-context.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import { outsideCore } from '../database/callbacks.ts'
+import { Handle } from '../database/handle.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import type { Cancel } from '../platform.ts'
 import { DraftDriver, type DraftsOptions } from './driver.ts'
@@ -19,7 +20,7 @@ import { OtherTabs } from './other-tabs.ts'
 import type { OutboxChange, StoredDraft } from './outbox/outbox.ts'
 import type { SenderOptions } from './send/sender.ts'
 
-export class Drafts implements Live<readonly Draft[]> {
+export class Drafts extends Handle implements Live<readonly Draft[]> {
   readonly mutate: Readonly<Record<string, (args?: unknown) => Draft>>
   readonly draft: object
   readonly error = undefined
@@ -36,6 +37,7 @@ export class Drafts implements Live<readonly Draft[]> {
   private stopPreviews: Cancel | undefined
 
   private constructor(options: DraftsOptions, stored: readonly StoredDraft[]) {
+    super()
     this.options = options
     const { collections, elsewhere } = options
     const driver = new DraftDriver(options, stored, () => this.tell())

@@ -3,6 +3,7 @@
  *
  * L3  The ranges that a function reads are recorded. A commit in one of them runs it again.
  */
+
 import { HarmonyError } from '../base/errors.ts'
 import { timeoutMsDefault } from '../core-ports/options.ts'
 import type { CoreSnapshot } from '../core-ports/ports.ts'
@@ -10,11 +11,15 @@ import { RangeSet } from '../core-ports/range-set.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { AwaitedRuns } from '../database/awaited-runs.ts'
 import { type Originals, originalsOf, sharedWith } from '../database/equal-results.ts'
+import type { LiveFunctions } from '../database/live-functions.ts'
 import type { LiveHost } from '../database/live-query-registry.ts'
-import type { LiveEffect, LiveQuery, LiveRead, LiveResult, RangesGroup } from '../database/live-result.ts'
+import type { LiveEffect, LiveQuery, LiveResult, RangesGroup } from '../database/live-result.ts'
 import { RecordedState } from './recorded-state.ts'
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown }
+
+/** The page waits for these runs, so listeners that keep changing must not prolong them forever. */
+const runsMax = 8
 
 export class FunctionQuery implements LiveQuery {
   readonly result: LiveResult
@@ -22,15 +27,15 @@ export class FunctionQuery implements LiveQuery {
   ranges = new RangeSet([])
   private readonly host: LiveHost
   private readonly runs: AwaitedRuns
-  private readonly run: LiveRead
+  private readonly functions: LiveFunctions
   private outcome: Outcome | undefined
   private originals: Originals | undefined
 
-  constructor(host: LiveHost, runs: AwaitedRuns, group: RangesGroup, result: LiveResult, run: LiveRead) {
+  constructor(host: LiveHost, runs: AwaitedRuns, group: RangesGroup, result: LiveResult, functions: LiveFunctions) {
     this.host = host
     this.runs = runs
     this.result = result
-    this.run = run
+    this.functions = functions
     this.group = group
     group.all.add(this)
   }
@@ -39,13 +44,15 @@ export class FunctionQuery implements LiveQuery {
     return 'due'
   }
 
-  async read(snapshot: CoreSnapshot): Promise<boolean> {
+  async read(snapshot: CoreSnapshot, runsLeft = runsMax): Promise<boolean> {
+    const run = this.functions.current
     const state = new RecordedState(this.host, snapshot)
-    const awaited = this.runs.begin(this.run, state)
-    const outcome = await this.outcomeOf(state, () => awaited.call(() => this.run(state)))
+    const awaited = this.runs.begin(this.functions, state)
+    const outcome = await this.outcomeOf(state, () => awaited.call(() => run(state)))
     awaited.end()
     state.end()
     if (state.isLost) return false
+    if (!this.functions.accept(run) && runsLeft > 1) return this.read(snapshot, runsLeft - 1)
     // A function may throw only because a row that it relies on is not known.
     this.outcome = state.hasMissed || ('error' in outcome && snapshot.isPartial?.()) ? undefined : outcome
     this.ranges = new RangeSet(state.ranges)

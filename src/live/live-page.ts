@@ -134,8 +134,8 @@ class Page implements LivePage, FramedPage {
 
   private queryOf(result: LiveResult): LiveQuery {
     const { source } = result
-    return 'read' in source
-      ? new FunctionQuery(this.host, this.runs, this.functions, result, source.read)
+    return 'functions' in source
+      ? new FunctionQuery(this.host, this.runs, this.functions, result, source.functions)
       : source.open(result, this.host.core)
   }
 

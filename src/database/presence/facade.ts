@@ -23,6 +23,8 @@ import {
   presenceBytesMax,
   requestBytes,
 } from '../../presence/limits.ts'
+import { Handle } from '../handle.ts'
+import { LiveFunctions } from '../live-functions.ts'
 import { LiveResult, tellListeners } from '../live-result.ts'
 import { partOf } from '../load-part.ts'
 import type { MessageListener, PresenceTab, TabOwner } from './tab.ts'
@@ -31,7 +33,7 @@ export const loadPresence = partOf(() => import('./tab.ts'), 'PresenceTab')
 
 let unnamed = 0
 
-export class PresenceFacade implements Presence {
+export class PresenceFacade extends Handle implements Presence {
   private readonly own: TabOwner
   private readonly ended: () => HarmonyError | undefined
   private readonly budget: Budget
@@ -40,6 +42,7 @@ export class PresenceFacade implements Presence {
 
   /** @param ended Why the database takes no calls any more. */
   constructor(core: Backend, random: Random | undefined, ended: () => HarmonyError | undefined) {
+    super()
     this.ended = ended
     this.budget = new Budget(messagesBurst, messagesPerSecond, core.clock.now())
     this.own = {
@@ -47,7 +50,7 @@ export class PresenceFacade implements Presence {
       id: core.asGuest?.().id ?? newId(core, random),
       result: new LiveResult(
         'presence',
-        { read: () => undefined },
+        { functions: new LiveFunctions(() => undefined) },
         { use: () => this.start(), untilCurrent: () => undefined },
       ),
       listeners: new Set(),

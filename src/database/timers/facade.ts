@@ -1,4 +1,5 @@
 /** `Database.timers`: lists, retries, deletes and pauses timers. It needs no code of jobs. */
+
 import type { Timer, TimerFilter, Timers } from '../../api/timer-types.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { optionsOf } from '../../core-ports/option-names.ts'
@@ -7,15 +8,17 @@ import { onlyOf } from '../../core-ports/own-row.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { CoreOp, Data } from '../../core-ports/ports.ts'
 import { changeTimer, pausedRow, scanTimers, type TimerRow, timerAt, timerRow } from '../../core-ports/timer-rows.ts'
+import { Handle } from '../handle.ts'
 import { checkedText } from './schedule.ts'
 
 const filterNames: { readonly [Name in keyof Required<TimerFilter>]: 1 } = { state: 1, name: 1, limit: 1 }
 
-export class TimersFacade implements Timers {
+export class TimersFacade extends Handle implements Timers {
   private readonly data: Data
   private readonly assertOpen: () => void
 
   constructor(core: Data, assertOpen: () => void) {
+    super()
     this.data = core
     this.assertOpen = assertOpen
   }

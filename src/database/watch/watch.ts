@@ -16,6 +16,7 @@ import type { CoreWatch, Cursor, Data } from '../../core-ports/ports.ts'
 import { type CoreBatch, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { unlessAborted } from '../abort.ts'
+import { Handle } from '../handle.ts'
 import { tooMany } from '../reader.ts'
 
 /** The most keys that one watch accepts. */
@@ -50,7 +51,7 @@ export function assertVersion(version: unknown, name: string): void {
  * continues where the first one stopped. It ends with `return` (a `break` in a loop), its signal,
  * or the database.
  */
-export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> {
+export class Watch<T> extends Handle implements AsyncIterableIterator<T, undefined, undefined> {
   private readonly take: Taker<T>
   private readonly signal: AbortSignalLike | undefined
   private readonly begun: Promise<Cursor>
@@ -62,6 +63,7 @@ export class Watch<T> implements AsyncIterableIterator<T, undefined, undefined> 
 
   /** @param start Checks the arguments. */
   constructor(core: Data, start: () => Started<T>) {
+    super()
     let begun: Promise<Cursor>
     let take: Taker<T> | undefined
     try {

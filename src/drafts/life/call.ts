@@ -11,6 +11,7 @@ import { type ErrorCode, errorCodes, HarmonyError } from '../../base/errors.ts'
 import { invalid } from '../../core-ports/options.ts'
 import type { DraftedArgument, DraftTarget, Fields } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
+import { Handle } from '../../database/handle.ts'
 import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import { decodeArgument, leavesOf } from '../format/arguments.ts'
 import { asPassed, hasBase, parseBuiltIn } from '../format/built-in.ts'
@@ -35,7 +36,7 @@ export interface CallHost {
   idsShownBy?(call: Call): readonly ShownId[]
 }
 
-export class Call implements Draft, Life {
+export class Call extends Handle implements Draft, Life {
   // What the app sees.
   readonly id: string
   readonly mutator: string
@@ -103,6 +104,7 @@ export class Call implements Draft, Life {
   onKept: (() => void) | undefined
 
   constructor(host: CallHost, { id, mutator, args, author }: NewDraft, isOwn: boolean) {
+    super()
     this.host = host
     this.bytes = args
     this.id = id
