@@ -18,7 +18,7 @@ import {
   whenSettled,
 } from './live-value.ts'
 import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'
-import { noEntries, type PresenceSource, showState } from './presence-state.ts'
+import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
 export type { LiveSource, Skipped } from './live-value.ts'
@@ -151,8 +151,9 @@ export function useCluster(db: { readonly cluster: ViewedCluster }): ClusterView
 export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | null): readonly PresenceEntry<S>[] {
   const live = db.presence.live<S>()
   const hasState = state !== undefined
-  React.useEffect(() => (hasState ? () => showState(db, null) : undefined), [db, hasState])
-  React.useEffect(() => (hasState ? showState(db, state) : undefined), [db, hasState, state])
+  const [owner] = React.useState({})
+  React.useEffect(() => (hasState ? () => unpublish(db, owner) : undefined), [db, owner, hasState])
+  React.useEffect(() => (hasState ? publish(db, owner, state) : undefined), [db, owner, hasState, state])
   return React.useSyncExternalStore(
     live.subscribe,
     () => live.current ?? noEntries,
@@ -178,8 +179,9 @@ export function usePresence<S = PresenceState>(db: PresenceSource, state?: S | n
  * ```
  */
 export function useDatabase<D extends Closable>(key: readonly unknown[], open: Opener<D>): Opening<D> {
+  // React compares only the parts that both keys have.
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key stands for the function
-  const { subscribe, current } = React.useMemo(() => openingOf(open), key)
+  const { subscribe, current } = React.useMemo(() => openingOf(open), [key.length, ...key])
   return React.useSyncExternalStore(subscribe, current, current)
 }
 

@@ -2,11 +2,16 @@
 import {
   getCurrentInstance,
   getCurrentScope,
+  isProxy,
+  isRef,
   type MaybeRefOrGetter,
+  onActivated,
+  onDeactivated,
   onScopeDispose,
   type ShallowRef,
   shallowRef,
   toValue,
+  unref,
   watch,
   watchEffect,
 } from 'vue'
@@ -22,7 +27,7 @@ import {
   whenSettled,
 } from './live-value.ts'
 import { type Closable, type Opener, type Opening, openingOf } from './opening.ts'
-import { noEntries, type PresenceSource, showState } from './presence-state.ts'
+import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
 export type { LiveSource, Skipped } from './live-value.ts'
@@ -120,7 +125,8 @@ export function useCluster(db: { readonly cluster: ViewedCluster }): Readonly<Sh
 /**
  * Returns a ref of who is online: all tabs that have a state. The list is empty until it is known,
  * and for a user who may not take part.
- * @param state This tab's state until the component or effect scope ends.
+ * @param state This tab's state until the component or effect scope ends, except while `KeepAlive`
+ * hides the component.
  */
 export function usePresence<S = PresenceState>(
   db: PresenceSource,
@@ -131,30 +137,47 @@ export function usePresence<S = PresenceState>(
   const stop = db.presence.live<S>().subscribe(entries => {
     list.value = entries ?? noEntries
   })
-  // Encoding reads every field, so a change deep within a reactive object counts, too.
-  if (state !== undefined) watchEffect(() => showState(db, toValue(state)))
+  if (state !== undefined) {
+    const isActive = activityOfComponent()
+    // Encoding reads every field, so a change deep within a reactive object counts, too.
+    watchEffect(() => (isActive.value ? publish(db, list, toValue(state)) : unpublish(db, list)))
+  }
   if (getCurrentScope() === undefined) return list
   onScopeDispose(() => {
     stop()
-    if (state !== undefined) showState(db, null)
+    unpublish(db, list)
   })
   return list
 }
 
 /**
  * Keeps a database open until the component or effect scope ends, and returns a ref of it with its
- * loading state. `key` has all values that `open` uses, such as `() => [props.user]`: when one
- * changes, the database is closed and opened again. Pass `onEvent` on to `openDatabase`, for the
- * states `outdated` and `deleted`.
+ * loading state. `key` has all values that `open` uses, such as `() => [props.user]` or
+ * `[userRef]`: when one changes, the database is closed and opened again. Pass `onEvent` on to
+ * `openDatabase`, for the states `outdated` and `deleted`.
  */
 export function useDatabase<D extends Closable>(
   key: MaybeRefOrGetter<readonly unknown[]>,
   open: Opener<D>,
 ): Readonly<ShallowRef<Opening<D>>> {
+  // Such a part stays the same object when the user changes.
+  if (
+    Array.isArray(key) &&
+    !isProxy(key) &&
+    key.some(part => typeof part === 'function' || (isProxy(part) && !isRef(part)))
+  )
+    throw new TypeError(
+      'useDatabase cannot follow a function or a reactive object in its key; pass a function that returns the values, such as () => [props.user]',
+    )
   const opening = shallowRef<Opening<D>>({ state: 'opening' })
   if (isRenderedOnServer()) return opening
-  // Vue compares the values of several sources one by one, but a new array always differs.
-  const parts = toValue(key).map((_, at) => () => toValue(key)[at])
+  let last: readonly unknown[] = []
+  // For Vue, a new array always differs.
+  const parts = (): readonly unknown[] => {
+    const now = toValue(key).map(unref)
+    if (now.length !== last.length || now.some((part, at) => !Object.is(part, last[at]))) last = now
+    return last
+  }
   const keepOpen = (onCleanup: (end: () => void) => void): void => {
     const { subscribe, current } = openingOf(open)
     onCleanup(
@@ -163,7 +186,7 @@ export function useDatabase<D extends Closable>(
       }),
     )
   }
-  watch([() => toValue(key).length, ...parts], (_, __, onCleanup) => keepOpen(onCleanup), { immediate: true })
+  watch(parts, (_, __, onCleanup) => keepOpen(onCleanup), { immediate: true })
   return opening
 }
 
@@ -183,6 +206,18 @@ export function useObjectUrl(
     { immediate: true },
   )
   return url
+}
+
+/** False while `KeepAlive` hides the calling component. */
+function activityOfComponent(): Readonly<ShallowRef<boolean>> {
+  const isActive = shallowRef(true)
+  const component = getCurrentInstance()
+  // A store has a scope of its own, and does not follow the component that has used it first.
+  if (component !== null && Object(component).scope === getCurrentScope()) {
+    onActivated(() => (isActive.value = true))
+    onDeactivated(() => (isActive.value = false))
+  }
+  return isActive
 }
 
 /** Components on a server are never unmounted, so nothing would end a subscription. */

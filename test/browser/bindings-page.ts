@@ -108,6 +108,31 @@ export async function hydrated(): Promise<unknown> {
   return { served, problems }
 }
 
+const opened: string[] = []
+
+const Part = ({ name }: { name: string }) => react.usePresence(db, name) && null
+
+function Page({ parts }: { parts: string[] }) {
+  const { state } = react.useDatabase(parts, async () => {
+    opened.push(parts.join())
+    return { close: async () => {} }
+  })
+  const shown = react.usePresence(db)[0]?.state
+  return [`${parts.length} ${state} ${shown}`, parts.map(name => h(Part, { key: name, name }))]
+}
+
+/** A dialog with a presence state opens over a page, and closes. Returns the opened keys. */
+export async function overlappingInReact(): Promise<unknown> {
+  const box = container()
+  const root = createRoot(box)
+  for (const parts of [['page'], ['page', 'dialog'], ['page']]) {
+    root.render(h(Page, { parts }))
+    await until(box, `${parts.length} open ${parts.at(-1)}`)
+  }
+  root.unmount()
+  return opened
+}
+
 export async function inVue(): Promise<unknown> {
   const sum = sumOf('vue a')
   const prefix = ref('vue a')

@@ -52,6 +52,11 @@ test('keepPrevious shows the former result, and no fallback, until the next one 
   expect(problems).toEqual([])
 })
 
+test('React restores a covered presence state, and follows a key of another length', async ({ page }) => {
+  await page.goto(server.url)
+  expect(await call(page, 'overlappingInReact')).toEqual(['page', 'page,dialog', 'page'])
+})
+
 async function expectEveryKey(page: Page, host?: string): Promise<void> {
   await page.goto(server.url)
   for (const id of (await callsTo<typeof import('./inputs-page.ts')>('./inputs-page.ts')(
