@@ -96,10 +96,11 @@ export class AuthorFields implements AuthorCheck {
   }
 
   private note(definition: Definition, given: unknown, among: Path[], results: Fields[], stored?: unknown): void {
-    const paths = among.filter(path => this.declared.isUnknownTo(definition, path))
+    const isFormer = (path: Path): boolean => this.declared.isUnknownTo(definition, path)
+    const paths = among.filter(isFormer)
     const version = paths[0] && this.declared.versionAt(definition, paths[0])
-    const isNew = (place: Path): boolean => this.declared.versionAt(definition, place) === undefined
+    const isNew = (path: Path): boolean => this.declared.isNewIn(definition, path)
     if (version !== undefined)
-      this.stripped.push({ definition, version, given: given as Fields, stored, paths, results, isNew })
+      this.stripped.push({ definition, version, given: given as Fields, stored, paths, results, isNew, isFormer })
   }
 }

@@ -143,6 +143,20 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
     carriedOut(changedDocument(definition, current, change, { doubtOf, defaults: old.defaults }))
   // The operators may need the other fields of the change, such as a new tag.
   const result = await run(whole).catch(() => run(ofNames(whole)))
+  // The probes above have not seen the fields that a patch removes, or leaves out of an object.
+  const has = (names: NamesAt, path: Path) => names(placeOf(path).slice(0, -1))?.has(path.at(-1))
+  const isFormer = (path: Path): boolean => has(old.author, path) === true && has(schemas.wider, path) === false
+  const isNew = (path: Path): boolean =>
+    path.length > 1 && has(old.author, path) === false && has(schemas.wider, path) === true
+  const paths: Path[] = []
+  mapChange(ofNames(fields), (value, place) => {
+    if (value === undefined && has(schemas.wider, place) === false) paths.push(place)
+    if (!isOperator(value))
+      paths.push(...missingIn(value, filled(value, place, old.author), false, place).filter(isFormer))
+  })
+  const outcome = { given: result, stored: current, results: [result] }
+  if (paths.length > 0)
+    await assertConverted([{ definition, version: old.from, base, paths, isNew, isFormer, ...outcome }])
   return {
     ...old,
     fields: { ...fields, ...ofNames(result) },
@@ -323,6 +337,10 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
         !isSame(value, merged(sidesAt({ ...forced, probed: known }, place), true))
       )
         throw changedSince(probes, place)
+      // The objects on the way belong to the result, also if they stay empty.
+      for (const outer of place.map((_, depth) => place.slice(0, depth)))
+        if (isRecord(valueAt(result, outer)) && !isRecord(valueAt(document, outer)))
+          document = withPlace(document, outer, {})
       document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)

@@ -17,6 +17,7 @@ const repeats = 12
 /** Limits the runs, so that a draft from a guest cannot stall its host. */
 const runsMax = 2000
 const literalsMax = 24
+const numbersMax = 8
 
 export interface Sample {
   readonly input: Fields
@@ -31,6 +32,8 @@ export class Probes {
   readonly source: string
   /** The texts in the source. Only these show that a field is compared, as in `unit === 'cent'`. */
   readonly literals: readonly string[]
+  /** The numbers in the source, for the same reason. */
+  readonly numbers: readonly number[]
   private readonly from: number
   private runs = 0
 
@@ -40,6 +43,7 @@ export class Probes {
     this.source = String(definition.migrate)
     const texts = Array.from(this.source.matchAll(/(['"`])([^'"`]*)\1/g), match => match[2]!)
     this.literals = [...new Set(texts)].slice(0, literalsMax)
+    this.numbers = [...new Set(this.source.match(/\b\d+\b/g))].slice(0, numbersMax).map(Number)
   }
 
   refusal(why: string): HarmonyError {
@@ -85,14 +89,18 @@ export class Probes {
     return { result, places: differences(common([steady, await this.run(input)]), result) }
   }
 
+  /** The values to try in place of this one. */
+  othersThan(given: unknown): unknown[] {
+    const value = given ?? ''
+    const instead = (other: unknown) => mapLeaves(value, leaf => (typeof leaf === typeof other ? other : leaf))
+    const empty = isArray(value) ? [[]] : isRecord(value) ? [{}] : []
+    return [varied(value), ...['', 0, -1e9, 1e9, ...this.literals].map(instead), ...empty, undefined]
+  }
+
   /** The places of the result that are seen to depend on a field. @param more Values to try. */
   async dependents(sample: Sample, name: string, more: readonly unknown[] = []): Promise<Place[]> {
-    const value = fieldOf(sample.input, name) ?? ''
-    const instead = (other: unknown) => mapLeaves(value, leaf => (typeof leaf === typeof other ? other : leaf))
-    const others = [varied(value), ...['', 0, -1e9, 1e9, ...this.literals].map(instead)]
-    const empty = isArray(value) ? [[]] : isRecord(value) ? [{}] : []
     const places: Place[] = []
-    for (const other of [...more, ...others, ...empty, undefined])
+    for (const other of [...more, ...this.othersThan(fieldOf(sample.input, name))])
       if (!isSame(other, fieldOf(sample.input, name)))
         places.push(...(await this.effectOf(sample, { [name]: other })).places)
     return [...new Map(places.map(place => [JSON.stringify(place), place])).values()]
@@ -173,6 +181,19 @@ export function varied(value: unknown): unknown {
       ? new Date(Number(leaf) * 2 || 1e12 + 1)
       : `~${typeof leaf === 'string' ? leaf : ''} X,y`
   })
+}
+
+/** A value of any type: it has all fields and methods. It reports each use, but no copying. */
+export function standIn(onUse: () => void): unknown {
+  const get = (_: unknown, name: string | symbol): unknown => {
+    const special =
+      name === Symbol.toPrimitive ? () => '1' : name === Symbol.iterator ? () => [self].values() : undefined
+    if (!special && (typeof name === 'symbol' || ['then', 'toJSON', 'constructor'].includes(name))) return undefined
+    onUse()
+    return special ?? self
+  }
+  const self: unknown = new Proxy(() => self, { get })
+  return self
 }
 
 /** Changes whatever a time could be computed from, also 0, and leaves words and flags alone. */

@@ -13,14 +13,25 @@ const placeholders = ['1', ['1'], 1, new Date(1)]
 
 export const undetermined = 'cannot be migrated without the rest of the former document; make it again'
 
-/** Returns the change with values for the other fields that `migrate` reads. @throws VALIDATION */
-export async function completed(probes: Probes, change: Fields, current: Fields): Promise<Fields> {
+/**
+ * Returns the change with values for the other fields that `migrate` reads.
+ * @param isAbsent Whether the former document is known to lack a field.
+ * @throws VALIDATION
+ */
+export async function completed(
+  probes: Probes,
+  change: Fields,
+  current: Fields,
+  isAbsent = (_: string) => false,
+): Promise<Fields> {
   const { key } = probes.definition
   const named = { ...change, [key]: current[key] }
   for (const known of [current, {}]) {
     for (const placeholder of placeholders) {
       const read = new Map<string, unknown>()
-      const result = await probes.run(named, name => read.set(name, fieldOf(known, name) ?? placeholder).get(name))
+      const result = await probes.run(named, name =>
+        isAbsent(name) ? undefined : read.set(name, fieldOf(known, name) ?? placeholder).get(name),
+      )
       if (result === undefined) continue
       // A spread passes these on, and later steps may read them from the copy.
       const others = Object.entries(current).filter(([name]) => !Object.hasOwn(result, name))
@@ -78,7 +89,7 @@ export function assertDerivedInSource(probes: Probes, name: string, derived: rea
   if (needed.some(word => !words.has(word))) throw probes.refusal(undetermined)
 }
 
-const wordsOf = (text: string): string[] => text.match(/[\w$]+/g) ?? []
+export const wordsOf = (text: string): string[] => text.match(/[\w$]+/g) ?? []
 
 async function isRead(probes: Probes, input: Fields, name: string): Promise<boolean> {
   const { [name]: _, ...others } = input

@@ -32,6 +32,13 @@ export function encodeFields(definitions: readonly Definition[]): Uint8Array {
 
 const known = new WeakMap<Definition, ReadonlySet<number>>()
 
+function declares(definition: Definition, path: Path): boolean {
+  const tree = fieldsOf(definition)
+  if (!known.has(definition))
+    known.set(definition, new Set([...tree.places(), ...tree.allPlaces()].map(one => checksumOf(definition, one))))
+  return known.get(definition)!.has(checksumOf(definition, tree.generalized(path)))
+}
+
 export class DeclaredFields {
   private readonly bytes: Uint8Array
   /** Schema versions by field checksum. Built lazily, because most runs strip nothing. */
@@ -59,11 +66,11 @@ export class DeclaredFields {
 
   /** Whether the page declares the field, and this definition does not. */
   isUnknownTo(definition: Definition, path: Path): boolean {
-    if (this.versionAt(definition, path) === undefined) return false
-    if (!known.has(definition)) {
-      const places = [...fieldsOf(definition).places(), ...fieldsOf(definition).allPlaces()]
-      known.set(definition, new Set(places.map(place => checksumOf(definition, place))))
-    }
-    return !known.get(definition)!.has(checksumOf(definition, fieldsOf(definition).generalized(path)))
+    return this.versionAt(definition, path) !== undefined && !declares(definition, path)
+  }
+
+  /** Whether this definition declares the field, and the page does not. */
+  isNewIn(definition: Definition, path: Path): boolean {
+    return this.versionAt(definition, path) === undefined && declares(definition, path)
   }
 }

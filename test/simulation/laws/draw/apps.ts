@@ -36,5 +36,10 @@ export function releaseOf({ shape, release, sender, role, indexes }: Case): Rele
   const canFail = kind !== 'new optional field' && role !== 'guest' && indexes.every(one => one.kind !== 'unique')
   const failsFor = release.fails && canFail ? idAt(0) : undefined
   const place = places.find(({ field }) => kind !== 'number to text' || field.shape.type === 'number')
+  if (release.form !== undefined) {
+    const partner = shape.fields.find(one => one !== place!.field && release.form === 'merged')
+    const isTop = shape.fields.includes(place!.field)
+    return { kind, ...place!, failsFor, isConditional: true, partner: isTop ? partner : undefined }
+  }
   return place ? { kind, ...place, failsFor } : { kind: 'rename', ...places[0]!, failsFor }
 }

@@ -30,7 +30,12 @@ export interface Case {
   readonly rival: readonly Step[]
   readonly sender: 'same page' | 'reloaded page' | 'next release' | 'older tab'
   readonly later: readonly Step[]
-  readonly release: { readonly kind: Release['kind']; readonly fails: boolean; readonly seed: number }
+  readonly release: {
+    readonly kind: Release['kind']
+    readonly form?: 'conditional' | 'merged'
+    readonly fails: boolean
+    readonly seed: number
+  }
   readonly indexes: readonly { readonly kind: 'single' | 'compound' | 'unique'; readonly seed: number }[]
   /** Without the id. */
   readonly shape: ObjectShape
@@ -143,6 +148,40 @@ export const cases: fc.Arbitrary<Case> = fc.noBias(
       seed,
     }),
     isWatched: fc.constantFrom(false, true, true),
+    library: fc.constantFrom<Library[]>('zod', 'valibot', 'arktype'),
+  }),
+)
+
+/** A mutator leaves a default to the schema that runs it, so these fields have none. */
+const clearable = (names: string, shape: fc.Arbitrary<Shape>): fc.Arbitrary<ObjectShape> =>
+  fieldsOf(names, shape).map(fields => ({
+    type: 'object',
+    fields: fields.map(one => ({ ...one, presence: one.presence === 'nullable' ? 'nullable' : 'optional' })),
+  }))
+const flag = fc.constantFrom<Shape[]>({ type: 'boolean' }, { type: 'text' }, { type: 'number' })
+
+/** Pending writes meet a `migrate` whose result hides some values of a field. */
+export const casesOverRenames: fc.Arbitrary<Case> = fc.noBias(
+  fc.record({
+    role: weighted<Role>({ alone: 2, guest: 1 }),
+    later: fc.constant([]),
+    online: fc.constant([]),
+    rival: stepsOf(fc.constant('update'), fc.constant('direct'), 1),
+    offline: stepsOf(weighted({ update: 8, put: 1, insert: 1, rewrite: 1 }), weighted({ draft: 1, mutator: 1 }), 4),
+    sender: fc.constant('next release'),
+    documents: fc.array(seed, { minLength: 1, maxLength: 2 }),
+    indexes: fc.constant([]),
+    shape: fc.oneof(
+      clearable('abc', flag),
+      clearable('ab', clearable('pqr', fc.oneof(flag, flag, clearable('xy', flag)))),
+    ),
+    release: fc.record({
+      kind: fc.constant('rename'),
+      form: fc.constantFrom('conditional', 'merged'),
+      fails: fc.constant(false),
+      seed,
+    }),
+    isWatched: fc.boolean(),
     library: fc.constantFrom<Library[]>('zod', 'valibot', 'arktype'),
   }),
 )

@@ -16,13 +16,19 @@ export interface Release {
   readonly field: Field
   /** The dotted name of that field. */
   readonly path: string
+  /** A rename with this makes no new field of a falsy value. */
+  readonly isConditional?: boolean
+  /** A second field of the document that a rename merges into the new one. It takes precedence. */
+  readonly partner?: Field | undefined
   /** `migrate` throws for the document with this id. */
   readonly failsFor: string | undefined
 }
 
 export const newName = 'fresh'
 
-function successorsOf({ kind, field }: Release): Field[] {
+function successorsOf({ kind, field, isConditional, partner }: Release): Field[] {
+  if (partner) return [{ name: newName, shape: { type: 'text' }, presence: 'optional' }]
+  if (isConditional) return [{ ...field, name: newName, presence: 'optional' }]
   if (kind === 'rename') return [{ ...field, name: newName }]
   if (kind === 'number to text') return [{ ...field, shape: { type: 'text' } }]
   return [field, { name: newName, shape: { type: 'text' }, presence: kind === 'new default' ? 'constant' : 'optional' }]
@@ -32,9 +38,11 @@ function nextShape<S extends Shape>(shape: S, release: Release): S {
   if ('of' in shape) return { ...shape, of: nextShape(shape.of, release) }
   if (shape.type !== 'object') return shape
   const next = (fields: readonly Field[]): Field[] =>
-    fields.flatMap(one =>
-      one === release.field ? successorsOf(release) : { ...one, shape: nextShape(one.shape, release) },
-    )
+    fields
+      .filter(one => one !== release.partner)
+      .flatMap(one =>
+        one === release.field ? successorsOf(release) : { ...one, shape: nextShape(one.shape, release) },
+      )
   return { ...shape, fields: next(shape.fields), ...(shape.variants && { variants: shape.variants.map(next) }) }
 }
 
@@ -51,11 +59,16 @@ function converted(shape: Shape, value: unknown, release: Release): unknown {
     if (field !== release.field) next[name] = converted(field.shape, next[name], release)
     else if (release.kind === 'number to text' && next[name] !== null) next[name] = String(known(next[name]))
     else if (release.kind === 'rename') {
-      next[newName] = next[name]
+      if (next[name] || !release.isConditional) next[newName] = next[name]
       delete next[name]
     }
   }
   return next
+}
+
+function merged(document: Fields, { field, partner }: Release): Fields {
+  const { [field.name]: one, [partner!.name]: other, ...rest } = document
+  return other || one ? { ...rest, [newName]: other ? 'second' : 'first' } : rest
 }
 
 export function nextApp(app: App, release: Release): App {
@@ -65,7 +78,7 @@ export function nextApp(app: App, release: Release): App {
   const indexes = Object.entries(app.indexes).map(([name, index]) => [name, { ...index, on: index.on.map(renamed) }])
   const migrate = (document: Fields): Fields => {
     if (release.failsFor !== undefined && document.id === release.failsFor) throw new Error('migrate has a bug')
-    return converted(app.shape, document, release) as Fields
+    return release.partner ? merged(document, release) : (converted(app.shape, document, release) as Fields)
   }
   return { ...app, shape, indexes: Object.fromEntries(indexes), migrate }
 }

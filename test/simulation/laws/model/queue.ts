@@ -39,14 +39,19 @@ export function mayCreate(earlier: readonly Pending[], call: Call, screen: State
   return id !== undefined && earlier.some(one => one.isMutator && names(one))
 }
 
-function isHitBy({ kind, path }: Release, { call, isMutator, screen }: Pending, hasOtherBase: boolean): boolean {
+function isHitBy(release: Release, draft: Pending, hasOtherBase: boolean): boolean {
+  const [{ kind, path, partner, isConditional }, { call, isMutator, screen }] = [release, draft]
+  if (partner && path !== partner.name && isHitBy({ ...release, path: partner.name }, draft, hasOtherBase)) return true
   const topOf = (name: string): string => name.split('.')[0]!
   const top = topOf(path)
   const fields = 'change' in call ? call.change : 'document' in call ? call.document : {}
-  const isDerived = kind === 'number to text' || path !== top || screen.app.shape.variants !== undefined
+  const isDerived =
+    isConditional || kind === 'number to text' || path !== top || screen.app.shape.variants !== undefined
   // `migrate` reads the tag to find the field of a variant, so that field derives from it, too.
   const readsTag = !kind.startsWith('new') && screen.app.shape.fields.every(({ name }) => name !== top)
   const namesSource = top in fields || (readsTag && 'kind' in fields)
+  // One merged field may hide the other, whose place then stays unknown.
+  if (partner && 'change' in call && namesSource) return true
   if (isDerived && hasOtherBase && 'change' in call && namesSource) return true
   if (!isMutator) return isOperator(fields[top]) && (kind !== 'new default' || path !== top)
   if (kind === 'new default') return false
@@ -110,7 +115,8 @@ export class Queue {
       (this.hasGenerated && regenerates && contains(call, isGenerated))
     )
       doubts.push('a draft builds on one that has ended otherwise than shown')
-    if (isMutator && release?.kind === 'rename' && contains(call, part => isFields(part) && release.field.name in part))
+    const former = release?.kind === 'rename' ? [release.field, release.partner ?? release.field] : []
+    if (isMutator && contains(call, part => isFields(part) && former.some(({ name }) => name in part)))
       doubts.unshift('a mutator passes a field under its former name')
     // The base has the defaults that a screen has shown, and a mutator may have stored others.
     const shownField = screen.documents.get(idOf(call, screen) as string)?.[release?.path.split('.')[0] ?? '']
