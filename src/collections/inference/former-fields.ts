@@ -67,10 +67,10 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
 async function formerOf(stripped: Stripped): Promise<Former> {
   const { definition, version, given, stored, base, paths, results, isNew, isFormer } = stripped
   const probes = new Probes(definition, version)
-  const isInside = (at: Path) => paths.some(path => startsWith(path, at))
+  const ways = new Set(paths.flatMap(path => path.map((_, depth) => `${path.slice(0, depth)}`)))
   // `migrate` might pass on a new field, or prefer it to the former one.
   const withoutNew = (value: unknown, at: Path): unknown => {
-    if (isArray(value)) return value.map((one, i) => (isInside([...at, i]) ? withoutNew(one, [...at, i]) : one))
+    if (isArray(value)) return value.map((one, i) => (ways.has(`${[...at, i]}`) ? withoutNew(one, [...at, i]) : one))
     if (!isRecord(value)) return value
     const names = Object.keys(value).filter(name => !isNew([...at, name]))
     return Object.fromEntries(names.map(name => [name, withoutNew(value[name], [...at, name])]))
@@ -88,12 +88,21 @@ async function formerOf(stripped: Stripped): Promise<Former> {
   const unseen = parents
     .flatMap(at => [...new Set(wordsOf(probes.source))].map(word => [...at, word]))
     .filter(at => !Object.hasOwn(valueAt(input, at.slice(0, -1)) ?? {}, at.at(-1)!) && isFormer(at))
-  return { ...stripped, probes, input, lost: [...read.map(name => [name]), ...unseen] }
+  // The elements of a list are probed together.
+  const fields = new Map(paths.map(path => [JSON.stringify(placeOf(path)), path]))
+  return { ...stripped, paths: [...fields.values()], probes, input, lost: [...read.map(name => [name]), ...unseen] }
 }
 
 const startsWith = (path: Path, start: Path): boolean => start.every((step, i) => step === path[i])
 
 const distinct = <T>(all: readonly T[]): T[] => all.filter((one, i) => all.findIndex(other => isSame(one, other)) === i)
+
+/** Sets a field in all elements of the lists on the way. */
+function withAll<T>(whole: T, [name, ...rest]: Place, value: unknown): T {
+  if (name === undefined) return value as T
+  if (isArray(whole)) return whole.map(one => withAll(one, [name, ...rest], value)) as T
+  return withValueAt(whole, [name], withAll(fieldOf(whole, name), rest, value))
+}
 
 /** The input, and the same with other values at these paths. */
 async function versionsOf({ probes, lost }: Former, input: Fields, paths: readonly Path[]): Promise<Fields[]> {
@@ -128,7 +137,7 @@ async function placesOf(former: Former, path: Path, known?: readonly Place[]): P
   const compare = async (version: Fields, values: readonly unknown[]): Promise<void> => {
     const first = await probes.run(version)
     for (const other of first === undefined ? [] : values.filter(one => !isSame(one, value))) {
-      const changed = withValueAt(version, path, other)
+      const changed = withAll(version, placeOf(path), other)
       const result = await probes.run(changed)
       isCompared ||= result !== undefined
       if (result === undefined || differences(first, result).every(isFound)) continue
@@ -149,7 +158,7 @@ async function placesOf(former: Former, path: Path, known?: readonly Place[]): P
     await compare(version, version === input ? distinct(all) : opposites)
     let isTouched = false
     const spy = standIn(() => (isTouched = true))
-    if (!(await probes.run(withValueAt(version, path, spy))) || !isTouched) continue
+    if (!(await probes.run(withAll(version, placeOf(path), spy))) || !isTouched) continue
     isUsed = true
     await compare(version, [spy])
   }

@@ -97,6 +97,15 @@ test.each<[string, Case, Row, Row]>([
   expect(await outcomeOf(given, change)).toEqual(row)
 })
 
+test('D29 a mutator commits a long list whose elements have a dropped field', async () => {
+  const listing = (fields: object) =>
+    z.object({ id: z.string(), list: z.array(z.object({ at: z.number(), ...fields })) })
+  const list = Array.from({ length: 1000 }, (_, at) => ({ at }))
+  const migrate = (old: Old) => ({ ...old, list: (old['list'] as Row[]).map(({ at }) => ({ at })) })
+  const given = { before: listing({ seen: z.boolean() }), after: listing({}), migrate, stored: { list: [] } }
+  expect(await outcomeOf(given, { list: list.map(one => ({ ...one, seen: true })) })).toEqual({ list })
+})
+
 const text = z.string().optional()
 const placed = (name: string, more = {}) => {
   const inner = z.object({ [name]: text })
