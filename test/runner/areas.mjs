@@ -30,7 +30,7 @@ export const areas = {
   presence: 'presence',
   raft: 'raft snapshot pitfalls membership simulation/cluster simulation/mutations quiescence throttled-leader',
   releases: 'released levels level-2 upgrade',
-  rooms: 'room merge\\b share\\b sharing link\\b join move switch copied-device',
+  rooms: 'room merge\\b share\\b sharing link\\b join move switch copied-device absent-devices',
   simulator: 'unit/simulation plans trace own-tests simulation/platform simulation/faults simulate workloads',
   spaces: 'spaces space-clients database-space groups commit\\b',
   storage: `failing-calls storage peer-files store\\b opfs crash damage disk log- recover deleting databases

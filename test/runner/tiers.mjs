@@ -10,7 +10,8 @@
 export const split = {
   simulation: {
     extended: `
-      *mutations across-spaces additions adoption backup backup-* busy-tabs cell cell-* cluster-second
+      *mutations absent-devices
+      across-spaces additions adoption backup backup-* busy-tabs cell cell-* cluster-second
       collections comebacks commit-kills copied-device copies crash-points damaged-* discarded-data
       draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-intents guest-live
       guest-plans guest-screen guests host-full-disk host-kills host-timers hostile-relay imports late-spaces level-2

@@ -49,6 +49,8 @@ export interface SpaceBranch extends Branch {
   readonly space: Uint8Array
   /** The peer knew of a fork when it staged its data. */
   readonly isForked: boolean
+  /** The version of space 0 that has created this space. Undefined for space 0, and from 0.5. */
+  readonly createdAt?: number | undefined
 }
 
 const historiesMax = 8
@@ -68,11 +70,16 @@ export async function branchOf(
   const hasAll = noted !== undefined && (await core.scan({ ...read, ...refusalRows, ...first })).entries.count === 0
   const merged = hasAll ? readBranches(new ByteReader(noted.value)).filter(({ isWhole }) => isWhole) : []
   const histories = [own, ...merged.flatMap(one => one.histories)].slice(0, historiesMax)
-  return { id, space, histories, isWhole: importing === undefined, isForked: sharesHistory(peer) }
+  const createdAt = peer.spaces.directory.spaces.byName.get(keyText(space))?.at
+  return { id, space, histories, isWhole: importing === undefined, isForked: sharesHistory(peer), createdAt }
 }
 
 /** @param latest The newest version of that space in the room, which the peer has applied. */
-export function divergenceOf(peer: Peer, { isForked, ...branch }: SpaceBranch, latest: number): Divergence {
+export function divergenceOf(
+  peer: Peer,
+  { isForked, createdAt: _, ...branch }: SpaceBranch,
+  latest: number,
+): Divergence {
   const replica = replicaOf(peer, branch.space)
   const epochs = replica?.epochs ?? []
   const present = epochs.at(-1)
@@ -88,6 +95,13 @@ export function divergenceOf(peer: Peer, { isForked, ...branch }: SpaceBranch, l
 /** SEAL7. @param latest As for `divergenceOf`. */
 export const lacksCommitsOf = (peer: Peer, { space, histories }: SpaceBranch, latest: number): boolean =>
   lacksEndOf(histories[0]!, replicaOf(peer, space)?.epochs ?? [], latest)
+
+/** The last version of the device's own history; 0 if it knows no epoch. */
+export const endOf = ({ histories }: Branch): number => histories[0]!.at(-1)?.last ?? 0
+
+/** The room's epochs begin after the device's last commit, so they prove nothing about it. */
+export const isForgotten = (peer: Peer, branch: SpaceBranch): boolean =>
+  endOf(branch) < (replicaOf(peer, branch.space)?.epochs[0]?.first ?? 0)
 
 /**
  * FORK6. A migration or a merge since the last edit of a row does not make it new.

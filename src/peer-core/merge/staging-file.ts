@@ -12,7 +12,7 @@
  *   7 expiry      the former state is no longer shown. 0.3 skips it
  *   8 redundant   the room has all of the former state, so nothing is added (STAGE8)
  *   9 branch      bytes space | bool is forked | the history of its pages (`merge-branch.ts`).
- *                 0.4 skips it
+ *                 0.4 skips it. Then varint `createdAt` or 0, which 0.5 skips
  *
  * Behind the seal, the file is a queue: items that were refused or deferred are appended as new
  * batches. So memory holds one batch, and the names of dismissed conflicts.
@@ -106,7 +106,11 @@ export class StagingFile {
       if (isRedundant) file.append(Uint8Array.of(types.redundant))
       for (const branch of branches) {
         const head = new ByteWriter().u8(types.branch).bytes(branch.space).bool(branch.isForked)
-        file.append(writeBranches(head, [branch]).finish())
+        file.append(
+          writeBranches(head, [branch])
+            .varint(branch.createdAt ?? 0)
+            .finish(),
+        )
         this.branches.set(keyText(branch.space), branch)
       }
       let synced = 0
@@ -286,7 +290,8 @@ export class StagingFile {
     else if (type === types.provenance) this.provenances.set(record.next, record.at)
     else if (type === types.branch) {
       const [space, isForked] = [reader.bytes().slice(), reader.bool()]
-      for (const branch of readBranches(reader)) this.branches.set(keyText(space), { ...branch, space, isForked })
+      const [[branch], createdAt] = [readBranches(reader), reader.varint() || undefined]
+      if (branch !== undefined) this.branches.set(keyText(space), { ...branch, space, isForked, createdAt })
     } else if (this.isSealed) {
       const batch = batchIn(record)
       if (batch !== undefined) this.noteRejectedItems(batch)

@@ -30,6 +30,7 @@ import type { Life } from '../../cluster/life/driver.ts'
 import { roomPhaseIn } from '../../cluster/life/machine.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
+import { formerOf } from '../../core-ports/link.ts'
 import type { MergeBatch, PlacedBatch, RejectedItem } from '../../core-ports/merge-batch.ts'
 import { watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
 import { readDefaults } from '../../core-ports/options.ts'
@@ -54,7 +55,7 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  readonly room: Pick<Room, 'fate' | 'needsProof' | 'isRelated'>
+  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated'>
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -62,7 +63,7 @@ export interface StagingHost {
 /** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
 const stalledMs = 30_000
 const leftBehind =
-  'this device had changes that the moved room lacks, and a lost device may have made them. They were not brought along: cluster.conflicts() lists its edits'
+  'this device had data that the moved room lacks. A lost device may have written them, or the room may have changed them since. They were not brought along: cluster.conflicts() lists them'
 
 export class Staging {
   private readonly host: StagingHost
@@ -284,7 +285,8 @@ export class Staging {
       this.refresh(from)
       if (current.isRedundant && fate === 'add') return this.makeItemsOfPages(current)
       if (fate !== 'delete') {
-        const comparison = new Comparison({ core, life, isAlone: this.isAlone }, current, fate === 'prove')
+        const host = { core, life, isAlone: this.isAlone, former: formerOf(room.link) }
+        const comparison = new Comparison(host, current, fate === 'prove')
         const batch = await comparison.nextBatch(from)
         if (batch !== undefined) return batch
         // The caller of such a join gets no list of conflicts.

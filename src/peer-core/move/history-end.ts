@@ -1,11 +1,13 @@
 /** SEAL7: where the history of a room has ended for the one to which it has moved. */
 import { HarmonyError } from '../../base/errors.ts'
+import { clusterId } from '../../base/ids.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { decodeHome } from '../../cluster/life/home.ts'
 import type { Peer } from '../../cluster/peer.ts'
 import { manifestIn } from '../../cluster/witness/finding.ts'
 import type { FormerRoom } from '../../core-ports/link.ts'
 import { historyUpTo, lacksEndOf } from '../../core-ports/merge-branch.ts'
+import { isSuccessor } from '../../peer-files/lineage.ts'
 
 /** @param isWhole This peer has the sealed log, of which it may not have applied all. */
 export function endOfHistory({ peer, store }: Life, isWhole: boolean): FormerRoom {
@@ -24,6 +26,17 @@ export function isBeyond(peer: Peer, former: readonly FormerRoom[]): boolean {
   const own = peer.replica?.position()
   const isWithin = end !== undefined && own !== undefined && (own.index <= end.index || own.at <= end.at)
   return !isWithin && peer.summary().hasData
+}
+
+/**
+ * How many of the recoveries since this cluster were moves that took all spaces along. It counts
+ * from the first one, and stops at any other recovery.
+ */
+export function wholeMovesSince(origin: string, former: readonly FormerRoom[]): number {
+  const moves = former.slice(0, former.findIndex(({ cluster }) => cluster === origin) + 1).reverse()
+  const isWhole = ({ cluster, index }: FormerRoom, n: number): boolean =>
+    index > 0 && (n === 0 || isSuccessor(clusterId(cluster), clusterId(moves[n - 1]!.cluster)))
+  return [...moves.map(isWhole), false].indexOf(false)
 }
 
 /** The witness of the new room has answered, and its epochs show that it lacks a commit. */
