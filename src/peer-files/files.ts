@@ -23,6 +23,10 @@ export const mergeFile = (number: number): string => `merge-${number}`
 export const mergeNumberOf = (name: string): number | undefined =>
   /^merge-[1-9]\d{0,8}$/.test(name) ? Number(name.slice('merge-'.length)) : undefined
 
+/** Such a file is outside the store, which may be empty while the file has all of the data. */
+export const stagedFileIn = (names: readonly string[] = []): string | undefined =>
+  names.find(name => mergeNumberOf(name) !== undefined)
+
 export const isPermanentFile = (name: string): boolean => name === linkFile || mergeNumberOf(name) !== undefined
 
 /** Which file of a store has this name, in any generation. */

@@ -45,6 +45,7 @@ import { encodeCheckpointNote, type LogBegin } from '../raft-group/state-machine
 import { encodeBody, type SessionId, stampBody } from '../raft-group/state-machine/command.ts'
 import { logStartRow } from '../storage/parts.ts'
 import type { Wal } from '../storage/wal/wal.ts'
+import { stagedFileIn } from './files.ts'
 import type { OpenedGroup } from './groups.ts'
 import { successorId } from './lineage.ts'
 import { removalOf, spacesOf, unknownVersions } from './lost-spaces.ts'
@@ -147,14 +148,14 @@ function surviving(store: Store, isMove: boolean, done: Completion<Survivor>): v
     const { configurations, base } = store.restored.log
     const isEmpty = configurations.length === 0 && membersOf(base.configuration).length === 0
     return done(
-      isEmpty ? noData() : refused('this peer is the only member of its cluster: there is no majority to lose'),
+      isEmpty ? noData(store) : refused('this peer is the only member of its cluster: there is no majority to lose'),
     )
   }
   applyAllGroups(store, machines => {
     if (machines instanceof HarmonyError) return done({ ok: false, error: machines })
     const [own, ...others] = machines
     if (own === undefined || !(isMove || own.machine.hasData || configurationOf(own.restored).witness))
-      return done(noData())
+      return done(noData(store))
     own.engine.read(readSpaces, read => {
       if (!read.ok) return done(read)
       const { kept, lost } = spacesOf(read.value, others)
@@ -325,7 +326,13 @@ function applyAll(
 
 const refused = (message: string) => ({ ok: false, error: new HarmonyError('VALIDATION', message) }) as const
 
-const noData = () => refused('this peer holds no data: give it a new directory and let it join again')
+function noData({ permanentFiles }: Store) {
+  const file = stagedFileIn(permanentFiles)
+  if (file === undefined) return refused('this peer holds no data: give it a new directory and let it join again')
+  return refused(
+    `this peer has set its data aside in the file "${file}", for a switch or a merge that has not ended. Keep this directory, and open the app so that it goes on. If that room is gone, call cluster.leave() and cluster.share(), or save the data with "harmonydb backup --consistency local"`,
+  )
+}
 
 const failed = (error: unknown) =>
   ({

@@ -9,7 +9,7 @@ import type { Directory, LogFile, PageFile } from '../platform.ts'
 import { type DecodedSuperblock, inspectSuperblocks, type Superblock } from '../storage/page-file/superblock.ts'
 import type { Position, WalRecord } from '../storage/wal/record.ts'
 import { type Replayed, replayLog } from '../storage/wal/replay.ts'
-import { pairsIn, type StorePair } from './files.ts'
+import { pairsIn, type StorePair, stagedFileIn } from './files.ts'
 import { group0 } from './group-replay.ts'
 import { noNotes, StoreReplay } from './store-replay.ts'
 import { GroupCheck, type GroupState } from './verify-group.ts'
@@ -18,7 +18,7 @@ import { type CheckedPages, type CheckpointReport, checkPages } from './verify-p
 export interface Finding {
   /**
    * `damage`: the store cannot be trusted or opened as it is. `note`: a trace of a crash, which
-   * opening repairs.
+   * opening repairs, or a file that was not checked.
    */
   readonly severity: 'damage' | 'note'
   readonly code: HarmonyError['code'] | undefined
@@ -95,6 +95,13 @@ class Verification {
         if (names.value.includes(name)) continue
         return this.end(new HarmonyError('CORRUPT', `the file "${name}" is missing: the store is incomplete`))
       }
+      const staged = stagedFileIn(names.value)
+      if (staged !== undefined)
+        this.find(
+          'note',
+          undefined,
+          `the file "${staged}" has data or conflicts of a merge, which are not counted or checked`,
+        )
       this.directory.openPages(pair.pages, pages => {
         if (!pages.ok) return this.end(pages.error)
         this.superblocks(pages.value, pair)

@@ -1,10 +1,12 @@
 /** Rooms that a release has sealed and moved continue, and so do the devices between them. */
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { decodeLink } from '../../src/core-ports/link.ts'
 import { draftsOfEditing, editedNotes, firstNotes, noteOf, sunset } from '../released/album.ts'
 import { untilWitnessIs } from '../released/board-site.ts'
 import { releasesWith } from '../released/fixture.ts'
 import type { StoredMoves } from '../released/make-moves.ts'
+import { runHere } from './cli-kit.ts'
 import { expectCommitted, expectShown, putBack } from './stored-album.ts'
 
 const later = noteOf('later')
@@ -44,6 +46,12 @@ describe.each(releasesWith('moves'))('a move of release %s', release => {
     line.release()
     await expectCommitted(db, [...editedNotes, sunset, later])
     expect(db.cluster.status().merge).toBeUndefined()
+  })
+
+  test('the command line names the data that a device has set aside for its switch', async () => {
+    const dir = join(putBack(release, 'moves').site.folder, 'switching')
+    expect((await runHere(['verify', dir])).out).toContain('has data or conflicts of a merge')
+    expect((await runHere(['status', '--dir', dir])).out).toMatch(/^merge +waiting: .*set aside/m)
   })
 
   // Release 0.5 has dropped this device's link.

@@ -136,6 +136,15 @@ describe.each([true, false])('with witness: %s', witness => {
     expect(await w.keysOf(other)).toBe(then === 'merges' ? 'note,own,photo,typed' : 'note,photo,typed')
   })
 
+  test('a recovery amid a switch does not call the device empty', async () => {
+    const { phone, run, cluster, until } = await interrupted('not empty')
+    cluster.heal()
+    await cluster.advance(3000)
+    cluster.isolate('phone')
+    await until(phone, { health: 'no-quorum' })
+    await expect(run(phone.db.cluster.recover({ confirmDataLoss: true }))).rejects.toThrow('Keep this directory')
+  })
+
   test('FORK10 data that come back amid a switch keep their history, and are a copy once shared', async () => {
     const { laptop, phone, run, cluster, next, ...w } = await interrupted('copy amid')
     await run(phone.db.cluster.leave())

@@ -20,6 +20,9 @@ const witnessMeanings = {
   moved: 'the room has a new link, which this peer needs',
 }
 
+const mergeMeaning =
+  'the data of this peer are set aside for a switch or a merge, and are not counted below. The app goes on with it; "harmonydb backup --consistency local" saves them'
+
 export async function status(options: CommonOptions, output: Output): Promise<void> {
   if (options.room === undefined && options.dir !== undefined && isOfHost(options.dir))
     return statusOfHost(resolve(options.dir), options, output)
@@ -44,6 +47,7 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
       ...(cluster.witness === undefined ? [] : [`witness    ${cluster.witness}: ${witnessMeanings[cluster.witness]}`]),
       `level      ${cluster.level}`,
       `health     ${cluster.health}, leader ${cluster.leader ?? 'none'}, term ${cluster.term}`,
+      ...(cluster.merge === undefined ? [] : [`merge      ${cluster.merge}: ${mergeMeaning}`]),
       ...(reason === undefined ? [] : [`reason     ${reason}`]),
       ...(cluster.waitingFor ?? []).map(
         ({ id, lastSeenMs }) => `waits for  ${nameOf(id)}, not seen since ${new Date(lastSeenMs).toISOString()}`,
