@@ -18,9 +18,9 @@ afterEach(() => folder.remove())
 const target = () => ['--collection', 'items', '--dir', folder.in('db')]
 const withoutRules = ['--key', 'id', '--typed']
 
-function withRules(fields: string, layout = ''): [string, string] {
+function withRules(fields: string, layout = '', end = ''): [string, string] {
   const zod = JSON.stringify(createRequire(import.meta.url).resolve('zod'))
-  const items = `{ key: 'id', schema: z.object({ ${fields} }), ${layout} }`
+  const items = `{ key: 'id', schema: z.object({ ${fields} })${end}, ${layout} }`
   writeFileSync(
     folder.in('rules.mjs'),
     `import { z } from ${zod}\nexport default { version: 1, collections: { items: ${items} } }`,
@@ -152,6 +152,13 @@ describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth =
     ['z.array(z.date()).catch([])', ['2026-02-01'], { v: [day] }, 'date'],
     ['z.object({ x: z.number(), y: z.number().default(2) }).catch({ x: 1, y: 2 })', { x: 1 }, { v: { x: 1, y: 2 } }],
     ['z.string().nullable()', '\\N', { v: '\\N' }],
+    ['z.coerce.date().transform(d => d.toISOString()).optional()', null, {}],
+    ['z.array(z.any()).transform(list => list.filter(Boolean))', [1, null], { v: [1] }],
+    ['z.array(z.coerce.boolean()).transform(String)', ['no', 'yes'], { v: 'false,true' }],
+    ['z.array(z.any()).transform(list => list.length)', [1, null, '5'], { v: 3 }],
+    ['z.union([z.array(z.string()), z.string().transform(s => [s])]).transform(String)', ['a'], { v: 'a' }],
+    ['z.union([z.number(), z.string()]).nullable().transform(v => Number(v ?? 0))', null, { v: 0 }],
+    ["z.string().transform(text => new Date(text + '-01'))", '2026-02', { v: day }],
   ])('%s with %j', async (schema, v, expected, type) => {
     const row: { id: string; a?: object } = { id: 'a', ...wrap({ v }) }
     const text = depth === 'cell' ? `id,a\na,"${JSON.stringify(row.a).replaceAll('"', '""')}"` : JSON.stringify(row)
@@ -160,6 +167,54 @@ describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth =
     if ('cause' in expected) expect([stored, err]).toEqual([[], has(`${expected.cause}`)])
     else expect(stored, err).toEqual([{ id: 'a', ...wrap(expected) }])
   })
+})
+
+/** Each hides the type or the name of `v`. The last has other fields that differ in each run. */
+const disguises = [
+  ['.transform(v => [v])', '', 'v'],
+  ['', '.transform(({ v, ...rest }) => ({ ...rest, w: [v] }))', 'w'],
+  ['', '.transform(({ id, v }) => ({ id, w: [v], r: Math.random(), at: process.hrtime.bigint() }))', 'w'],
+] as const
+
+test.each<[string, unknown[], ...string[]]>([
+  ['z.coerce.date().optional()', [null, '', '01/02/2026', '1.2.2026', '2026-02-01 10:00', '5', day.$date]],
+  ['z.coerce.date()', [null, '01/02/2026', 20260201, Date.parse(day.$date)], '--dates', 'dmy'],
+  ['z.coerce.number().default(7)', [null, '', '0', '2.125', '0x10', 'yes', '9007199254740993', ['5']]],
+  ['z.coerce.number()', [null, '', '2.125', '1,5'], '--decimal', 'comma'],
+  ['z.coerce.bigint()', [null, '', '9007199254740993']],
+  ['z.coerce.boolean().default(true)', [null, 'false', 'no', 'true', true, 0, 1, 'maybe']],
+  ['z.coerce.string()', [null, '', '2.125', '007', 'true', 5], '--decimal', 'comma'],
+  ['z.number().max(9).catch(-1)', ['5', 10, null]],
+  ['z.array(z.coerce.date())', [[null], ['1.2.2026'], [...Array(40).fill(day.$date), '01/02/2026']]],
+])('a transform does not change how %s reads %j', async (schema, values, ...flags) => {
+  const cell = (v: unknown) => (Array.isArray(v) ? JSON.stringify(v) : String(v ?? '')).replaceAll('"', '""')
+  const json = values.map((v, id) => JSON.stringify({ id, v })).join('\n')
+  for (const text of [json, `id,v\n${values.map((v, id) => `${id},"${cell(v)}"`).join('\n')}`]) {
+    const outcome = async (own: string, end: string, name?: string) => {
+      folder.remove()
+      folder = temporaryFolder()
+      const { stored } = await imported(text, ...withRules(`id: z.number(), v: ${schema}${own}`, '', end), ...flags)
+      return stored.map(row => [row.id, name === undefined ? row.v : row[name]?.[0]])
+    }
+    const plain = await outcome('', '')
+    expect(plain).not.toEqual([])
+    const boxed = (part: string) => part.replaceAll('[v]', 'v === undefined ? [] : [v]')
+    for (const [own, end, name] of disguises) expect(await outcome(boxed(own), boxed(end), name), text).toEqual(plain)
+  }
+})
+
+test('a schema that converts cells gets them as the import reads them', async () => {
+  const rules = withRules(`id: z.string(), n: z.preprocess(v => parseFloat(v), z.number()),
+    at: z.coerce.date().transform(d => d.toISOString())`)
+  const { stored } = await imported(`id;n;at\na;1,5;${Date.parse(day.$date)}`, ...rules)
+  expect(stored).toEqual([{ id: 'a', n: 1.5, at: day.$date }])
+})
+
+test('the fallback of a whole document replaces no row', async () => {
+  const rules = withRules('id: z.string(), n: z.number()', '', '.catch(() => ({ id: crypto.randomUUID(), n: 0 }))')
+  const expected = { status: 1, stored: [{ id: 'a', n: 5 }], reports: { 3: has('fallback') } }
+  expect(await imported('\n{"id":"a","n":5}\n{"id":"b"}', ...rules)).toEqual(expected)
+  expect(await imported('id,n\na,5\nb,', ...rules, '--type', 'n=number')).toEqual(expected)
 })
 
 test.each(['null', 'undefined', '[]', '{}', '0', 'false', 'true', "''", 'new Date(0)'])(

@@ -166,8 +166,11 @@ export function fieldAt(
     path,
     isCell,
     meanings: meanings(),
-    // The schema may take a number for the milliseconds of a date.
-    as: type => readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value)),
+    as(type) {
+      // The schema may take a number for the milliseconds of a date. 20260201 is no such text.
+      if (type === 'date' && /^\d{13}$/.test(text)) return is(Number(text))
+      return readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value))
+    },
     partsOf: meaning => partsOf(path, meaning, reading, own === 'string' ? writtenIn(text) : written),
   }
 }

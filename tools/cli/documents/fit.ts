@@ -1,19 +1,18 @@
 /**
  * Chooses the meanings of a row's fields that its schema accepts, at every depth. Standard Schema
  * does not tell the type of a field, so each one that the schema refuses moves on to its next
- * meaning. A schema may also accept a field and drop it, or coerce it: "false" to true, and `null`
- * to 0, or replace it by the fallback of a `catch`. Trials with other values tell that from a
- * transform that the app has meant.
+ * meaning. A meaning that the schema accepts fails too, if trials show that the schema ignores it
+ * or makes a value of a missing one. If the schema converts a field, the import does so instead.
  */
 import { inspect, isDeepStrictEqual } from 'node:util'
 import type { Issue } from '../../../src/base/errors.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
-import { fieldOf, isRecord, valueAt, withValueAt } from '../../../src/collections/format/values.ts'
+import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
 import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import type { FieldType } from '../import-input.ts'
-import { type Field, isBlank, nameOf, typeOf } from './fields.ts'
+import { type Field, isBlank, nameOf } from './fields.ts'
+import { Trials } from './trials.ts'
 import type { Validator } from './validator.ts'
 
 export interface Fitted {
@@ -23,6 +22,9 @@ export interface Fitted {
 }
 
 type Step = string | number
+
+/** A complete message names its field. */
+type Refusal = Issue & { readonly isComplete?: true }
 
 /** A field with its present meaning, and the fields within that. */
 class Choice {
@@ -49,13 +51,13 @@ class Choice {
   }
 
   /** Moves on the innermost fields that the issues name. Returns false if no meaning is left. */
-  refuse(issues: readonly Issue[]): boolean {
-    const byPart = new Map<Choice, Issue[]>()
+  refuse(issues: readonly Refusal[]): boolean {
+    const byPart = new Map<Choice, Refusal[]>()
     for (const issue of issues) {
       const part = this.parts.get(issue.path[this.field.path.length]!)
       if (part !== undefined) (byPart.get(part) ?? byPart.set(part, []).get(part)!).push(issue)
     }
-    if (byPart.size === 0) return this.advance(listed(issues))
+    if (byPart.size === 0) return this.advance(issues[0]?.isComplete ? issues[0].message : listed(issues))
     const failed = [...byPart].find(([part, own]) => !part.refuse(own))
     return failed === undefined || this.advance(failed[0].failure)
   }
@@ -109,11 +111,11 @@ export async function fitToSchema(row: Field, schema: Validator | undefined): Pr
       hasMeaning = root.refuse(issues)
       continue
     }
-    const losses = new Losses(schema, input)
-    const failure = await losses.find(root, output)
+    const losses = new Losses(schema, { input, output })
+    const failure = await losses.find(root, output, true)
     if (failure !== undefined) return invalidValue(failure)
-    if (losses.invented.length > 0) {
-      hasMeaning = root.refuse(losses.invented)
+    if (losses.refusals.length > 0) {
+      hasMeaning = root.refuse(losses.refusals)
       continue
     }
     if (losses.coerced.size === 0) return { ok: true, value: { input, output } }
@@ -125,100 +127,69 @@ export async function fitToSchema(row: Field, schema: Validator | undefined): Pr
   return invalidValue(root.failure)
 }
 
-const marker = 'a trial of harmonydb import'
-/** A schema that looks at this value refuses it, or passes the marker on. */
-const strange = [marker, new Map()]
+function replaced({ path }: Field, hasPlace: boolean, made: unknown): Refusal {
+  const fix = 'correct the value, or name the types of its fields with --type'
+  return { path, message: `the schema would store its fallback${hasPlace ? ` ${inspect(made)}` : ''}; ${fix}` }
+}
 
-/** What JavaScript makes of the value. Undefined if it refuses. */
-function coerced(value: unknown, type: Exclude<FieldType, 'json'>): unknown {
-  try {
-    if (type === 'date') return new Date(value as string)
-    return { string: String, number: Number, boolean: Boolean, bigint: BigInt }[type](value as string)
-  } catch {
-    return undefined
-  }
+function dropped({ path }: Field): Refusal {
+  const message = `the schema has no field "${nameOf(path)}"; to leave it out, add --type "${nameOf(path)}=skip"`
+  return { path, message, isComplete: true }
 }
 
 /** What a schema has changed in a row that it accepts. */
 class Losses {
-  /** Missing values that have become 0, 1970 or "null", and values that have become a fallback. */
-  readonly invented: Issue[] = []
-  /** The coerced fields, each with its meaning in the type that the schema has given it. */
+  readonly refusals: Refusal[] = []
+  /** The coerced fields, each with its meaning in the type that the schema converts it to. */
   readonly coerced = new Map<Choice, unknown>()
   private readonly schema: Validator
-  private readonly input: Fields
-  /** The elements of a list share a trial, because each takes a validation of the whole row. */
-  private readonly trials = new Map<string, Fields | undefined>()
-  private readonly fallbacks = new Map<string, unknown>()
+  private readonly row: Fitted
+  private shown: string | undefined
 
-  constructor(schema: Validator, input: Fields) {
+  constructor(schema: Validator, row: Fitted) {
     this.schema = schema
-    this.input = input
+    this.row = row
   }
 
-  /** Returns why the row is refused. */
-  async find(choice: Choice, output: unknown): Promise<string | undefined> {
-    for (const [step, part] of choice.isShapedLike(output) ? choice.parts : []) {
-      const failure = Object.hasOwn(output as object, step)
-        ? await this.changed(part, fieldOf(output, step))
-        : await this.dropped(part)
-      if (failure !== undefined) return failure
-    }
-    return undefined
-  }
-
-  private async dropped({ field, value }: Choice): Promise<string | undefined> {
-    if (value === undefined || value === null) return undefined
-    // A transform that renames the field notices this value.
-    const output = await this.trial(field, 'strange', strange)
-    if (output === undefined || inspect(output, { depth: null, maxArrayLength: null }).includes(marker))
-      return undefined
-    const name = nameOf(field.path)
-    return `the schema has no field "${name}"; to leave it out, add --type "${name}=skip"`
-  }
-
-  private async changed(choice: Choice, made: unknown): Promise<string | undefined> {
+  /**
+   * Returns why the row is refused.
+   * @param made What the output has in the place of the field.
+   * @param hasPlace False if the schema has dropped, renamed or merged the field.
+   */
+  async find(choice: Choice, made: unknown, hasPlace: boolean): Promise<string | undefined> {
     const { field, value } = choice
-    const type = typeOf(made)
-    if (!choice.isKeptIn(made) && (await this.isFallback(field, made))) {
-      const fix = 'correct the value, or name the types of its fields with --type'
-      this.invented.push({ path: field.path, message: `the schema would store its fallback ${inspect(made)}; ${fix}` })
-      return undefined
+    const isShaped = choice.parts.size > 0 && choice.isShapedLike(made)
+    if (value === undefined ? made !== undefined || this.saysUndefined : !choice.isKeptIn(made)) {
+      const trials = await Trials.of(this.schema, this.row, field.path)
+      if (await trials.isIgnored()) {
+        // A fallback may fill a missing value, and a transform may count a list or take a part.
+        const isMerged = !hasPlace && typeof field.path.at(-1) === 'number'
+        if (value === undefined || (isMerged && (await trials.isUnread()))) return undefined
+        return void this.refusals.push(hasPlace || isMerged ? replaced(field, hasPlace, made) : dropped(field))
+      }
+      if (value === undefined || value === null || isBlank(value)) {
+        const message = `the schema would turn a missing value into ${hasPlace ? inspect(made) : 'another value'}`
+        if (await trials.isInvented()) this.refusals.push({ path: field.path, message })
+        return undefined
+      }
+      const type = isShaped && isRecord(value) ? undefined : await trials.conversion(field.isCell ? made : undefined)
+      if (type !== undefined) {
+        const meant = field.as(type)
+        if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
+        return void this.coerced.set(choice, meant.value)
+      }
+      if (!isShaped && (choice.parts.size === 0 || (await trials.takesAnything()))) return undefined
     }
-    if (type === 'json') return this.find(choice, made)
-    if (type === undefined || type === typeOf(value)) return undefined
-    const isCoerced = isDeepStrictEqual(made, coerced(value, type))
-    const takesAll = () => this.trial(field, `no ${type}`, type === 'boolean' ? marker : true)
-    if (value === undefined || value === null || isBlank(value)) {
-      // Of a field that is left out, any other value may be a default.
-      if (isCoerced && (value === undefined ? type === 'string' : await takesAll()))
-        this.invented.push({ path: field.path, message: `the schema would turn a missing value into ${inspect(made)}` })
-      return undefined
-    }
-    // A schema that does not take its own output parses the value on purpose.
-    if (!(await this.trial(field, type, made))) return undefined
-    if (!field.isCell && !isCoerced && (typeOf(value) === 'json' || !(await takesAll()))) return undefined
-    const meant = field.as(type)
-    if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
-    this.coerced.set(choice, meant.value)
-    return undefined
+    const within = isShaped ? (made as object) : {}
+    const failures = await Promise.all(
+      Array.from(choice.parts, ([step, part]) => this.find(part, fieldOf(within, step), Object.hasOwn(within, step))),
+    )
+    return failures.find(failure => failure !== undefined)
   }
 
-  /** Whether the schema makes the same of a value that no type accepts. */
-  private async isFallback({ path }: Field, made: unknown): Promise<boolean> {
-    const key = `${typeOf(made)} ${nameOf(path)}`
-    if (!this.fallbacks.has(key)) {
-      const { output } = await this.schema.validate({ input: withValueAt(this.input, path, strange) })
-      this.fallbacks.set(key, output === undefined ? strange : valueAt(output, path))
-    }
-    return isDeepStrictEqual(made, this.fallbacks.get(key))
-  }
-
-  /** The output if the field had this value. Undefined: the schema refuses that. */
-  private async trial({ path }: Field, kind: string, value: unknown): Promise<Fields | undefined> {
-    const key = `${kind} ${nameOf(path)}`
-    if (!this.trials.has(key))
-      this.trials.set(key, (await this.schema.validate({ input: withValueAt(this.input, path, value) })).output)
-    return this.trials.get(key)
+  /** Spares most rows a trial for each empty cell. */
+  private get saysUndefined(): boolean {
+    this.shown ??= inspect(this.row.output, { depth: null, maxArrayLength: null })
+    return /undefined/i.test(this.shown)
   }
 }
