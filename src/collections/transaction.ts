@@ -283,6 +283,7 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
         throw invalid(
           `${kind} takes no options in a transaction, which is atomic; for batches, call it on db.collections`,
         )
+      this.part.access.defaults?.defaults.onLookup?.(this.definition.name, { query, isWrite: true })
       const write = queryWriteOf(kind, this.definition, query, change, this.part.access.defaults?.defaults.author)
       return { run: async () => ({ count: (await this.writeByQuery(write)).count }) }
     })

@@ -176,23 +176,9 @@ test.each<[string, 'opens' | 'fails', (claims: Claims, id: string) => object[]]>
     .get('a')
     .catch(({ code }) => code)
   expect(found).toEqual(outcome === 'opens' ? { id: 'a', mail: 'app:eve' } : 'FORBIDDEN')
-  expect(errors.slice(0, 1)).toEqual(outcome === 'opens' ? [] : [expect.stringContaining('a claim that is null')])
-})
-
-test('a claim that is null does not find the documents without that field, unless that is meant', async () => {
-  const queries: Record<string, (who: Who) => object> = {
-    where: ({ claims: { mail } }) => ({ where: { mail } }),
-    eq: ({ claims: { mail } }) => ({ index: 'byMail', eq: [mail] }),
-    explicit: ({ claims: { mail } }) => ({ where: { mail: { eq: mail } } }),
-    own: ({ id, claims: { mail } }) => ({ where: { id, mail } }),
-    other: ({ claims: { mail } }) => ({ where: { desk: mail ?? null } }),
-  }
-  const allow = async (who: Who, { value }: { value: unknown }, read: RuleState) =>
-    (await staffIn(read).count(queries[value as string]!(who))) === 0
-  const { db, errors } = await start({ write: { all: { prefix: [], allow } } }, { mail: null })
-  for (const name of ['where', 'eq']) await expect(db.put('a', name), name).rejects.toMatchObject({ code: 'FORBIDDEN' })
-  for (const name of ['explicit', 'own', 'other']) await db.put('a', name)
-  expect(errors).toEqual([lacksMail, lacksMail])
+  expect(errors.slice(0, 1)).toEqual(
+    outcome === 'opens' ? [] : [expect.stringContaining('is null, and the user lacks')],
+  )
 })
 
 test('a rule may test an empty list beside a switch, and a call may store it', async () => {

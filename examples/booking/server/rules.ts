@@ -62,7 +62,7 @@ export default defineRules({
 })
 
 function customer({ who }: Tx) {
-  if (typeof who.claims.email !== 'string') throw new Error('Please sign in first.')
+  if (typeof who.claims.email !== 'string' || who.claims.email === '') throw new Error('Please sign in first.')
   return { owner: who.id, mail: who.claims.email }
 }
 

@@ -83,7 +83,9 @@ export interface AuthorCheck {
 }
 
 /** The arguments of a query or a total, as the app has passed them. */
-export type Lookup = { readonly query: unknown } | { readonly total: unknown; readonly values: unknown }
+export type Lookup =
+  | { readonly query: unknown; readonly isWrite?: true }
+  | { readonly total: unknown; readonly values: unknown }
 
 export class TransactionDefaults {
   /** The defaults of an earlier run. Set them before the first write. */
@@ -92,7 +94,7 @@ export class TransactionDefaults {
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
   /** Called for the document of each insert and put. */
   onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
-  /** Sees each query and total of a server function, and may throw (U17). */
+  /** Sees each query, write by query and total of a server function, and may throw (U17). */
   declare onLookup: ((collection: string, lookup: Lookup) => void) | undefined
   /** Set if a page with other schemas may have called the function. */
   author: AuthorCheck | undefined

@@ -128,6 +128,19 @@ export class TransactionReads {
     }
   }
 
+  /** Reads the state of another open transaction, without its writes. No commit checks these reads. */
+  startBeside(other: TransactionReads): void {
+    assert(this.state === undefined, 'a transaction gets its state before its first read')
+    const { core, state } = other
+    this.state = state
+    this.core = {
+      getMany: (keys, options) => core.getMany(keys, options),
+      scan: request => core.scan(request),
+      snapshot: () => state!,
+      release() {},
+    }
+  }
+
   /** The keys that were read and recorded. */
   get keys(): readonly Uint8Array[] {
     return this.seen.checks.map(({ key }) => key)

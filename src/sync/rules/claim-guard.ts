@@ -5,33 +5,25 @@
  * U17  A run of a rule fails if it has read a claim that the user lacks, and then looks something
  *      up with an `undefined` condition. A call has optional arguments, so it fails only if that
  *      condition has the claim's name. Any other `undefined` may be a switch, and gets a warning.
- *      A claim that is `null` would find the documents without a value. So a bare `null` in the
- *      field of that name fails too, unless the lookup also has the user's id. So does a scope of
- *      `read` (`null-scopes.ts`). A rule that lists the claims may read any claim from its copy.
+ *      A rule that lists the claims may read any claim from its copy. A claim that is `null` or `''`
+ *      would find the documents with that value. So a run fails if it passes one to a lookup or a
+ *      scope, except beside the user's id (`empty-claims.ts`).
  */
 import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'
-import { boundNames } from '../../collections/query/ranges.ts'
-import { assertOrFits } from '../../collections/query/where.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
+import { Places, passedClaim, viewOf, withEmpty } from './empty-claims.ts'
+import { isEmpty, isNamed, lookupsInScopes, type Operand, operandsOf } from './operands.ts'
 import type { RulesHost } from './rules.ts'
 
 export interface GuardHost extends RulesHost {
   readonly documents?: { readonly definitions: readonly Definition[] } | undefined
 }
 
-/** One value in a lookup. */
-interface Operand {
-  /** Its place in the lookup, such as `where.email`. */
-  readonly at: string
-  /** The fields that the value applies to, as far as they are known. */
-  readonly fields: readonly (string | undefined)[]
-  readonly value: unknown
-  /** The value is given directly, without an operator. */
-  readonly isBare?: boolean
-}
+/** Runs the app's code again without any effect, and shows its lookups to `guard`. */
+type Again = (who: Who, guard: ClaimGuard) => Promise<unknown>
 
 /** `await`, `JSON.stringify` and `console.log` look for these in any object. */
 const probed: ReadonlySet<string> = new Set(['then', 'toJSON', 'href', '0'])
@@ -46,11 +38,16 @@ export class ClaimGuard {
   private readonly host: GuardHost
   private readonly what: string
   private readonly isCall: boolean
-  /** The missing or empty claims that the run has read, each with the value that it got. */
-  private readonly lacking = new Map<string, unknown>()
+  /** The missing or empty claims that the run has read. */
+  private readonly lacking = new Set<string>()
+  /** The names of the claims that the run has read as `null`, and as `''`. */
+  private readonly empty = new Map<unknown, Set<string>>()
+  private places = new Places()
+  /** This guard only collects the operands of a further run. */
+  private isProbe = false
   /** Why the rule may read a missing claim from its own copy, which no guard sees. */
   private unseen: string | undefined
-  private userId: string | undefined
+  private userId = ''
   private failure: Error | undefined
 
   /** @param what Names the function for the operator. */
@@ -61,7 +58,7 @@ export class ClaimGuard {
   }
 
   /** Runs the app's code, which cannot hide a failure by catching it. */
-  async run<T>(who: Who, code: (who: Who) => T | Promise<T>): Promise<T> {
+  async run<T>(who: Who, code: (who: Who) => T | Promise<T>, again: Again): Promise<T> {
     this.userId = who.id
     try {
       return await code(this.watchedUser(who))
@@ -69,29 +66,60 @@ export class ClaimGuard {
       // `structuredClone` refuses the proxies that notice a copy, so the rule runs without them.
       if (this.isCall || Object(error).name !== 'DataCloneError') throw error
       this.unseen = cloned
+      this.places.clear()
       return await code(this.watchedUser(who))
     } finally {
+      if (this.places.size > 0) await this.probe(who, again)
       this.assertNotFailed()
     }
   }
 
   /** Call it before each lookup. @throws TypeError, which only the operator sees. */
   check(lookup: Lookup, collection?: string): void {
-    const definition = this.host.documents?.definitions.find(({ name }) => name === collection)
-    const operands = [...operandsOf(lookup, definition)]
-    const hasUserId = operands.some(({ value }) => value === this.userId)
-    for (const { at, fields, value, isBare } of operands) {
-      if (value !== undefined && (value !== null || !isBare || hasUserId)) continue
-      const isNamed = (claim: string): boolean => fields.some(one => one === claim || one?.endsWith(`.${claim}`))
-      const claim = [...this.lacking].findLast(([name, got]) =>
-        value === null ? got === null && isNamed(name) : !this.isCall || isNamed(name),
-      )?.[0]
-      if (claim !== undefined) this.fail(`${at} is ${value}, and the user lacks the claim "${claim}"`)
-      else if (value === null) continue
+    const operands = this.collected(lookup, collection)
+    // A write by query refuses an `undefined` itself.
+    if (this.isProbe || 'isWrite' in lookup) return
+    for (const operand of operands) {
+      const { at, value } = operand
+      if (value !== undefined) continue
+      const claim = [...this.lacking].findLast(name => !this.isCall || isNamed(operand, name))
+      if (claim !== undefined) this.fail(`${at} is undefined, and the user lacks the claim "${claim}"`)
       else if (this.unseen !== undefined) this.fail(`${at} is undefined, and ${this.unseen}`)
       else this.warn(at)
     }
     this.assertNotFailed()
+  }
+
+  /** Call it with the result of `read`. `ReadRights` refuses an `undefined` in it. */
+  checkScopes(given: unknown): void {
+    if (this.isCollecting) for (const [lookup, collection] of lookupsInScopes(given)) this.collected(lookup, collection)
+  }
+
+  private get isCollecting(): boolean {
+    return this.isProbe || this.empty.size > 0
+  }
+
+  private collected(lookup: Lookup, collection: string | undefined): readonly Operand[] {
+    const definition = this.host.documents?.definitions.find(({ name }) => name === collection)
+    const operands = [...operandsOf(lookup, definition, this.userId)]
+    if (!this.isCollecting) return operands
+    const part = 'total' in lookup ? lookup.total : Object(lookup.query).index
+    this.places.add(`${collection ?? 'a scan'}${typeof part === 'string' ? `.${part}` : ''}`, operands)
+    return operands
+  }
+
+  private async probe(who: Who, again: Again): Promise<void> {
+    const probe = async (claims: Who['claims'], places: Places): Promise<unknown> => {
+      const guard = new ClaimGuard(this.host, this.what)
+      guard.isProbe = true
+      guard.userId = who.id
+      guard.places = places
+      return again({ ...who, claims }, guard)
+    }
+    for (const [value, names] of this.empty) {
+      const cause = this.failure ? undefined : await passedClaim(this.places, who.claims, value, [...names], probe)
+      if (cause !== undefined) this.fail(cause)
+    }
   }
 
   private fail(cause: string): void {
@@ -117,8 +145,14 @@ export class ClaimGuard {
   }
 
   private noted<T>(name: string | symbol, value: T): T {
-    if (isEmpty(value) && typeof name === 'string' && !probed.has(name)) this.lacking.set(name, value)
+    if (!isEmpty(value) || typeof name !== 'string' || probed.has(name)) return value
+    this.lacking.add(name)
+    this.noteEmpty(name, value)
     return value
+  }
+
+  private noteEmpty(name: string, value: unknown): void {
+    if (value === null || value === '') this.empty.set(value, (this.empty.get(value) ?? new Set<string>()).add(name))
   }
 
   private watchedUser(who: Who): Who {
@@ -131,17 +165,19 @@ export class ClaimGuard {
   }
 
   /** Notices a rule that lists these claims, as a spread does. `console.log` bypasses a proxy. */
-  private listed<T extends object>(claims: T): T {
+  private listed<T extends object>(claims: T, prototype: object | null): T {
     if (this.isCall || this.unseen === cloned) return claims
     // `JSON.stringify` asks for `toJSON` just before it lists the claims, mostly for a log.
     let last: string | symbol | undefined
     return new Proxy(claims, {
+      // `isDeepStrictEqual` compares prototypes.
+      getPrototypeOf: () => prototype,
       get: (target, name) => {
         last = name
         return Reflect.get(target, name)
       },
       ownKeys: target => {
-        if (last !== 'toJSON') this.unseen ??= copied
+        if (last !== 'toJSON' && !isArray(target)) this.unseen ??= copied
         last = undefined
         return Reflect.ownKeys(target)
       },
@@ -150,12 +186,11 @@ export class ClaimGuard {
 
   private watchedClaims(claims: Who['claims']): Who['claims'] {
     if (isRecord(claims) || Object(claims) !== claims) return this.watched(claims, 'claims', new Map())
-    // `authenticate` may return an instance of a class, whose methods need the original.
-    const get = (target: object, name: string | symbol): unknown => {
-      const value = Reflect.get(target, name)
-      return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : this.noted(name, value)
+    const onRead = (value: unknown, name: string): unknown => {
+      withEmpty(value, name, (own, one) => this.noteEmpty(own, one))
+      return this.noted(name, value)
     }
-    return this.listed(new Proxy<Who['claims']>(claims, { get }))
+    return this.listed(viewOf(claims, onRead), Object.getPrototypeOf(claims))
   }
 
   /** A copy whose prototype records reads of absent names. `structuredClone` refuses a proxy. */
@@ -167,7 +202,7 @@ export class ClaimGuard {
       this.noted(name, Reflect.get(target, name, receiver))
     const has = (target: object, name: string | symbol): boolean => get(target, name, claims) !== undefined
     const copy = Object.create(new Proxy(Object.prototype, { has, get }))
-    copies.set(claims, this.listed(copy))
+    copies.set(claims, this.listed(copy, Object.prototype))
     for (const [name, given] of Object.entries(claims)) {
       // An assignment would give `__proto__` another meaning.
       const value = this.watched(given, name, copies)
@@ -181,16 +216,18 @@ export class ClaimGuard {
   private watchedList(list: readonly unknown[], own: string, copies: Map<unknown, unknown>): unknown[] {
     const copy: unknown[] = []
     copies.set(list, copy)
-    for (const element of list) copy.push(this.watched(element, own, copies))
+    for (const element of list) {
+      copy.push(this.watched(element, own, copies))
+      this.noteEmpty(own, element)
+    }
+    if (list.length > 0) return copy
     const get = (target: object, name: string | symbol): unknown => {
       if (picking.has(name)) this.noted(own, undefined)
       return Reflect.get(target, name)
     }
-    return list.length > 0 ? copy : Object.setPrototypeOf(copy, new Proxy(Array.prototype, { get }))
+    return this.listed(Object.setPrototypeOf(copy, new Proxy(Array.prototype, { get })), Array.prototype)
   }
 }
-
-const isEmpty = (value: unknown): boolean => (value ?? '') === ''
 
 /** Reports each read of a property. A log then shows no value for it. */
 function hear(object: object, name: string, onRead: (value: unknown) => void): void {
@@ -204,46 +241,4 @@ function hear(object: object, name: string, onRead: (value: unknown) => void): v
       value = other
     },
   })
-}
-
-function* operandsOf(lookup: Lookup, definition: Definition | undefined): Iterable<Operand> {
-  if ('total' in lookup) {
-    const { by = [] } = definition?.declaredTotals?.find(({ name }) => name === lookup.total) ?? {}
-    return yield* operandsInColumns(lookup.values, 'values', by)
-  }
-  const { query } = lookup
-  if (typeof query !== 'object' || query === null) return
-  const { index, eq, where } = query as Readonly<Record<string, unknown>>
-  const named = definition?.indexes.find(({ name }) => name === index)
-  const columns = named?.on ?? [definition?.key]
-  const bounded = [columns[isArray(eq) ? eq.length : 0]]
-  // `start` and `end` are those of a scan.
-  const parts: Record<string, Operand['fields']> = { where: [], filter: [], start: [], end: [], eq: columns }
-  for (const name of boundNames) parts[name] = bounded
-  parts['match'] = named?.words ?? []
-  for (const [at, fields] of Object.entries(parts))
-    if (at in query && Reflect.get(query, at) === undefined) yield { at, fields, value: undefined }
-  yield* operandsInColumns(eq, 'eq', columns)
-  assertOrFits(where)
-  yield* operandsInWhere(where, 'where')
-}
-
-function* operandsInColumns(values: unknown, at: string, columns: Operand['fields']): Iterable<Operand> {
-  if (isArray(values))
-    for (const [i, value] of values.entries()) yield* operandsInTest(value, `${at}[${i}]`, columns[i])
-}
-
-function* operandsInWhere(where: unknown, at: string): Iterable<Operand> {
-  if (!isRecord(where)) return
-  for (const [name, test] of Object.entries(where)) {
-    if (name !== 'or' || !isArray(test)) yield* operandsInTest(test, `${at}.${name}`, name)
-    else for (const [i, branch] of test.entries()) yield* operandsInWhere(branch, `${at}.or[${i}]`)
-  }
-}
-
-/** A value, or operators such as `{ not: { anyOf: [] } }`. */
-function* operandsInTest(test: unknown, at: string, field: string | undefined, depth = 0): Iterable<Operand> {
-  if (!isRecord(test) && !isArray(test)) yield { at, fields: [field], value: test, isBare: depth === 0 }
-  else if (depth < 3)
-    for (const [name, one] of Object.entries(test)) yield* operandsInTest(one, `${at}.${name}`, field, depth + 1)
 }

@@ -42,7 +42,7 @@ export class PresenceRule {
     try {
       if (typeof presence !== 'function') return this.rightsOf(who, presence)
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const ask = (user: Who) => presence(user, reader, this.access)
+      const ask = (user: Who, read: RuleReader) => presence(user, read, this.access)
       return this.rightsOf(who, await reader.run(this.host, 'presence', who, ask))
     } catch (error) {
       const isLate = error instanceof ForGuest

@@ -10,7 +10,6 @@ import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { MemberRights } from './member-rights.ts'
-import { assertNoNullClaim } from './null-scopes.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
@@ -79,13 +78,11 @@ export class ReadRule {
       return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
     if (rules.read === undefined) return noRights
     try {
-      const readFor = (one: Who): Promise<unknown> => {
-        const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-        return reader.run(this.host, 'read', one, user => rules.read?.(user, reader))
-      }
-      const given = await readFor(who)
+      const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
+      const given = await reader.run(this.host, 'read', who, async (user, read) =>
+        read.checkedScopes(await rules.read?.(user, read)),
+      )
       const rights = new ReadRights(given, documents)
-      await assertNoNullClaim(given, who, documents?.definitions ?? [], readFor)
       if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
       return rights
     } catch (error) {
@@ -118,7 +115,7 @@ export class ReadRule {
     if (rules.access === undefined) return 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const access = await reader.run(this.host, 'access', who, user => rules.access?.(user, reader))
+      const access = await reader.run(this.host, 'access', who, (user, read) => rules.access?.(user, read))
       if (access === 'member' || access === 'guest' || access === false) return access
       throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
     } catch (error) {

@@ -21,8 +21,8 @@ const including = (options: object | undefined): object => ({ include: Object(op
 export type Queried = string | ByteRange
 
 export class RuleReader implements RuleState {
-  private readonly reader: Reader
-  private readonly max: number
+  protected readonly reader: Reader
+  protected readonly max: number
   private readonly collectionsIn: CollectionsIn
   private counted: RuleState['collections'] | undefined
   /** Calls of collections. */
@@ -40,11 +40,27 @@ export class RuleReader implements RuleState {
   }
 
   /** Runs a rule with this reader. @throws What it throws, and ForGuest if it is slow. */
-  run(host: GuardHost, name: string, who: Who, rule: (who: Who) => unknown): Promise<unknown> {
+  run(host: GuardHost, name: string, who: Who, rule: (who: Who, read: this) => unknown): Promise<unknown> {
     const what = `the rule "${name}"`
     const guard = new ClaimGuard(host, what)
     this.guard = guard
-    return inTime(host.clock, host.limits.ruleMs, what, () => guard.run(who, rule))
+    const again = async (user: Who, probe: ClaimGuard): Promise<unknown> => {
+      const reader = this.another()
+      reader.guard = probe
+      return rule(user, reader as this)
+    }
+    return inTime(host.clock, host.limits.ruleMs, what, () => guard.run(who, user => rule(user, this), again))
+  }
+
+  /** A reader of the same kind and state, whose reads do not count for this one. */
+  protected another(): RuleReader {
+    return new RuleReader(this.reader, this.max, this.collectionsIn)
+  }
+
+  /** Returns the result of `read`, after the guard has seen it. */
+  checkedScopes(given: unknown): unknown {
+    this.guard?.checkScopes(given)
+    return given
   }
 
   /** The collections with their read methods only, even if the state is a transaction. */

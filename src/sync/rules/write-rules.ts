@@ -224,7 +224,8 @@ export class WriteRules {
   }
 
   private readerOf(write: Write, all: Change['all']): WriteReader {
-    return new WriteReader(write, this.host.limits.ruleReads * all.length)
+    const written = new Map(write.ops.map(op => [keyText(op.key), op]))
+    return new WriteReader(write.state, written, this.host.limits.ruleReads * all.length)
   }
 
   private async verdictOn(
@@ -249,9 +250,10 @@ export class WriteRules {
     await pause()
     const before = { reads: reader.reads.length, queried: reader.queried.length, afters: reader.afters }
     const looks = { all: false, listed: false }
-    const change = withAll(one, isAlone ? [one] : all, looks)
+    // What a further run of U17 looks at does not count.
+    const changeFor = (read: WriteReader) => withAll(one, isAlone ? [one] : all, read === reader ? looks : { ...looks })
     const verdict = await reader
-      .run(this.host, name, who, user => rule.allow(user, change, reader))
+      .run(this.host, name, who, (user, read) => rule.allow(user, changeFor(read), read))
       .catch(error => !isEarly?.() && this.failureOf(error, name, report))
     const allowed = verdict === true
     const fallback = verdict === failed ? 'the rule has failed' : 'not allowed'
@@ -312,13 +314,17 @@ const tooManyReads = (rule: string): ForGuest =>
   new ForGuest(new HarmonyError('TOO_LARGE', `the rule "${rule}" cannot read all that this write needs; split it`))
 
 class WriteReader extends RuleReader implements RuleRead {
-  private readonly written = new Map<string, RuledOp>()
+  private readonly written: ReadonlyMap<string, RuledOp>
   /** Counts the calls of `after`. */
   afters = 0
 
-  constructor({ state, ops }: Write, max: number) {
+  constructor(state: Reader, written: ReadonlyMap<string, RuledOp>, max: number) {
     super(state, max)
-    for (const op of ops) this.written.set(keyText(op.key), op)
+    this.written = written
+  }
+
+  protected override another(): WriteReader {
+    return new WriteReader(this.reader, this.written, this.max)
   }
 
   async after<V = unknown>(key: Key): Promise<V | undefined> {

@@ -27,6 +27,9 @@ import { tellsOfSystem } from './system-errors.ts'
 type Run = (tx: Transaction, args: unknown) => unknown
 type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
 
+/** Runs `work` in a transaction that is rolled back. */
+type DryRun = (work: (tx: CoreTransaction) => Promise<void>) => Promise<void>
+
 const resultBytesMax = 16 * 1024
 
 /** A function that times out this often, over at least `slowMsMin`, counts as always too slow. */
@@ -54,7 +57,13 @@ export class GuestCalls {
    * Returns the encoded result, which is empty if there is none.
    * @throws FORBIDDEN, VALIDATION, TOO_LARGE, TIMEOUT, REFUSED, and what the function throws.
    */
-  async run(request: CallRequest, who: Who, tx: CoreTransaction, author?: AuthorFields): Promise<Uint8Array> {
+  async run(
+    request: CallRequest,
+    who: Who,
+    tx: CoreTransaction,
+    dryRun: DryRun,
+    author?: AuthorFields,
+  ): Promise<Uint8Array> {
     const { name, direct } = request
     const call = this.calls.get(name)
     if (call === undefined)
@@ -67,16 +76,26 @@ export class GuestCalls {
     tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
     const guard = new ClaimGuard(this.host, `the function "${name}"`, true)
-    tx.defaults.onLookup = (collection, lookup) => guard.check(lookup, collection)
-    const run = async (caller: Who): Promise<unknown> => {
+    const runIn = async (one: CoreTransaction, caller: Who, watcher: ClaimGuard, by?: AuthorFields) => {
+      one.defaults.onLookup = (collection, lookup) => watcher.check(lookup, collection)
       const given = decodeArgument(request.args)
-      if (typeof call === 'function') return call(calledBy(tx, caller), given)
+      if (typeof call === 'function') return call(calledBy(one, caller), given)
       return call.run(
-        calledBy(tx, caller),
-        call.args === undefined ? given : await validated(call.args, given, request, author),
+        calledBy(one, caller),
+        call.args === undefined ? given : await validated(call.args, given, request, by),
       )
     }
-    const result = await this.timed(request, tx, () => guard.run(who, run)).finally(() => {
+    const again = async (caller: Who, probe: ClaimGuard): Promise<void> => {
+      tx.assertOpen()
+      await dryRun(async other => {
+        other.reads.startBeside(tx.reads)
+        // It would wait for the locks of the first run.
+        other.lockOf = () => undefined
+        await runIn(other, caller, probe).finally(() => other.documentsWritten())
+      })
+    }
+    const run = () => guard.run(who, caller => runIn(tx, caller, guard, author), again)
+    const result = await this.timed(request, tx, run).finally(() => {
       // The rule `read` may run next, in the same transaction.
       tx.defaults.onLookup = undefined
     })

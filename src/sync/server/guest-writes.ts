@@ -453,7 +453,7 @@ export class GuestWrites {
     const caller = isDraft(request) ? await this.callerIn(tx) : undefined
     const settle = caller ? deriveIds(tx, request, caller) : () => tx.documentsWritten()
     const inserted = caller && ofAuthor !== undefined ? watchInserts(tx, documents, caller) : undefined
-    const result = await calls.run(request, this.writer.who, tx, author)
+    const result = await calls.run(request, this.writer.who, tx, work => this.inTransaction(tx.leftMs(), work), author)
     await settle()
     assertKnownToHost(author)
     // For a call or a page of 0.5, a new version is how an app drops fields.

@@ -326,7 +326,7 @@ it('a call whose function is always too slow is refused in the end, but not by a
     name: 'slow',
     args: new Uint8Array(0),
   } as const
-  const attempt = () => calls.run(call, visitor, tx).catch(({ error }) => error.code)
+  const attempt = () => calls.run(call, visitor, tx, async () => {}).catch(({ error }) => error.code)
   const codes = []
   // The page gets new drafts all the time, and sends this one again with each.
   for (; nowMs < 60_000; nowMs += 3000) codes.push(await attempt())
