@@ -80,7 +80,11 @@ const [ways, queries] = [
   { ...passing, ...meaning },
   { ...open, ...closed },
 ]
-const cases = Object.keys(ways).flatMap(way => Object.keys(queries).map(query => [way, query] as const))
+/** Each way meets each open place. A closed place has the same verdict for every way. */
+const cases = [
+  ...Object.keys(ways).flatMap(way => Object.keys(open).map(query => [way, query] as const)),
+  ...Object.keys(closed).map(query => ['direct', query] as const),
+]
 
 test.each(
   ([null, ''] as const).flatMap(empty =>

@@ -218,7 +218,7 @@ export class ClaimGuard {
     copies.set(list, copy)
     for (const element of list) {
       copy.push(this.watched(element, own, copies))
-      this.noteEmpty(own, element)
+      if (isEmpty(element)) hear(copy, `${copy.length - 1}`, now => this.noteEmpty(own, now))
     }
     if (list.length > 0) return copy
     const get = (target: object, name: string | symbol): unknown => {
