@@ -128,7 +128,7 @@ export class TransactionReads {
     }
   }
 
-  /** Reads the state of another open transaction, without its writes. No commit checks these reads. */
+  /** Reads the state of another open transaction, without its writes. It must not commit. */
   startBeside(other: TransactionReads): void {
     assert(this.state === undefined, 'a transaction gets its state before its first read')
     const { core, state } = other

@@ -5,9 +5,9 @@
  * U17  A run of a rule fails if it has read a claim that the user lacks, and then looks something
  *      up with an `undefined` condition. A call has optional arguments, so it fails only if that
  *      condition has the claim's name. Any other `undefined` may be a switch, and gets a warning.
- *      A rule that lists the claims may read any claim from its copy. A claim that is `null` or `''`
- *      would find the documents with that value. So a run fails if it passes one to a lookup or a
- *      scope, except beside the user's id (`empty-claims.ts`).
+ *      A rule that lists the claims may read any claim from its copy.
+ *      A claim that is `null` or `''` would find the documents with that value. So a run fails if
+ *      it passes one to a lookup or a scope, except beside the user's id (`empty-claims.ts`).
  */
 import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'

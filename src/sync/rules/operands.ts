@@ -12,7 +12,7 @@ export interface Operand {
   /** The fields that the value applies to, as far as they are known. */
   readonly fields: readonly (string | undefined)[]
   readonly value: unknown
-  /** It selects documents that may belong to others: it is not negated, nor beside the user's id. */
+  /** It may select other users' documents: it is not negated, nor beside the user's id. */
   readonly isOpen: boolean
 }
 
