@@ -328,6 +328,10 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
   for (const { name, copies, derived } of routes) {
     const putsList = old.write === 'put' && derived.some(place => isArray(valueAt(before?.steady, place)))
     const forced: Sides = putsList ? { ...sides, probed: await resultsFor(merging, name), isNewer } : sides
+    // The objects around a derived place belong to the result, also if they stay empty.
+    for (const outer of derived.flatMap(place => place.map((_, depth) => place.slice(0, depth))))
+      if (isRecord(valueAt(result, outer)) && !isRecord(valueAt(document, outer)))
+        document = withPlace(document, outer, {})
     for (const place of isGuarded(merging) ? [] : derived) {
       const value = merged(sidesAt(forced, place), true)
       // Without a probe, a part that another writer has changed may or may not follow from the put.
@@ -337,10 +341,6 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
         !isSame(value, merged(sidesAt({ ...forced, probed: known }, place), true))
       )
         throw changedSince(probes, place)
-      // The objects on the way belong to the result, also if they stay empty.
-      for (const outer of place.map((_, depth) => place.slice(0, depth)))
-        if (isRecord(valueAt(result, outer)) && !isRecord(valueAt(document, outer)))
-          document = withPlace(document, outer, {})
       document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)

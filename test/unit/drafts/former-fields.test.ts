@@ -135,3 +135,8 @@ test.each<[string, Row, unknown]>([
   const other = { place: { code: '1', inner: { code: '2' } } }
   expect(await outcomeOf(nested, { place: patch(fields) }, other)).toEqual(outcome)
 })
+
+test('D11 an update writes an empty object again that another write has removed', async () => {
+  const given = { ...nested, stored: { place: { inner: {} } } }
+  expect(await outcomeOf(given, { place: { inner: {} } }, { place: {} })).not.toEqual({ place: {} })
+})
