@@ -59,6 +59,7 @@ import {
   outsideCore,
   peerMethods,
   rendezvousOf,
+  roomHash,
   roomOfDrafts,
   type SpaceCore,
   shareDecodedBlobs,
@@ -143,7 +144,9 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
         const file = await openFileOutbox(directory, random, { clock: nodeClock, nextTurn })
         const part = encryption && (await import('../../src/drafts/outbox/encrypted-outbox.ts'))
         const outbox = part ? new part.EncryptedOutbox(file, encryption) : file
-        await openDrafts(db, { core, outbox, mutators, offline, random, room: roomOfDrafts(cluster), onEvent: tell })
+        const room = roomOfDrafts(cluster)
+        const named = room === undefined ? {} : { room, roomHash: roomHash(room) }
+        await openDrafts(db, { core, outbox, mutators, offline, random, ...named, onEvent: tell })
       }),
     openTimers: hasTimerCode(options) ? db => runTimers(db, core, options, tell) : undefined,
   })

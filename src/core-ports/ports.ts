@@ -301,6 +301,17 @@ export interface StatusSnapshot {
   readonly status: CoreStatus
   /** As `Data.timeline`. Default: the id of the cluster. */
   readonly timeline?: string
+  /**
+   * The rooms whose drafts may run on this peer's data (D33), beginning with the room of those data.
+   * Empty outside of any room. Hosts, and peers up to release 0.5, do not say.
+   */
+  readonly draftRooms?: readonly DraftRoom[]
+}
+
+export interface DraftRoom {
+  /** The hash of its name. */
+  readonly room: number
+  readonly takes: 'all' | 'inserts'
 }
 
 /** What a transaction reads and writes in one space. */

@@ -41,6 +41,7 @@ import { firstEdits } from './screen/first-edits.ts'
 import { Screen } from './screen/screen.ts'
 import type { DraftsElsewhere } from './send/channel.ts'
 import { Holdups } from './send/holdups.ts'
+import { idBytes, withRoom } from './send/own-room.ts'
 import { type SentDrafts, storeRefusals } from './send/pipeline.ts'
 import { type AnyMutator, Sender, type SenderOptions } from './send/sender.ts'
 
@@ -57,6 +58,8 @@ export interface DraftsOptions {
   readonly former?: FormerDrafts | undefined
   /** The room for which the database was opened. */
   readonly room?: string | undefined
+  /** The hash of `room`, if other rooms use this outbox too (D33). */
+  readonly roomHash?: number | undefined
   /** As `OpenOptions.offline`. */
   readonly offline?: boolean | undefined
   /** As `OpenOptions.onEvent`. */
@@ -234,10 +237,11 @@ export class DraftDriver implements SentDrafts {
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
   make(mutator: string, argument: unknown): Draft {
     if (this.state.database !== 'open') throw databaseClosed()
-    const { core, random, elsewhere, collections } = this.options
+    const { core, random, elsewhere, collections, room, roomHash } = this.options
     elsewhere?.assertOwner()
     const args = encodeArgument(argument)
-    const id = hexEncode(randomBytes(random, 16))
+    const madeFor = room === undefined ? this.sender.roomOfData : roomHash
+    const id = withRoom(hexEncode(randomBytes(random, idBytes)), madeFor)
     const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()
     this.creators.describe(call, true)

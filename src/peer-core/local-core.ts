@@ -235,6 +235,7 @@ export class LocalCore extends LocalSpace implements Core {
       platform,
       events: this.eventFeed,
       timeline: () => this.timeline(),
+      draftRooms: () => this.room.draftRooms,
       peerSummary: () => this.peer.summary(),
       peerStatus: () => this.peer.status(),
       merge: () => this.staging.state,

@@ -5,7 +5,7 @@
 
 import type { ClusterStatus, DatabaseEvent } from '../api/types.ts'
 import type { PeerEvent, PeerStatus, PeerSummary } from '../cluster/peer-types.ts'
-import type { CoreStatus, StatusSnapshot } from '../core-ports/ports.ts'
+import type { CoreStatus, DraftRoom, StatusSnapshot } from '../core-ports/ports.ts'
 import type { Cancel, Platform } from '../platform.ts'
 import { clusterStatus, differences, members, type Standing, standingOf } from './cluster-status.ts'
 
@@ -57,6 +57,7 @@ export interface StatusSource {
   readonly platform: Platform
   readonly events: EventFeed
   timeline(): string
+  draftRooms(): readonly DraftRoom[]
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']
@@ -92,6 +93,7 @@ export class StatusFeed {
       members: () => latest.members,
       status: () => this.status(),
       timeline: this.source.timeline,
+      draftRooms: this.source.draftRooms,
     })
   }
 
@@ -150,6 +152,7 @@ export class StatusFeed {
       members: () => members(source.peerStatus(), source.platform.kind),
       status: () => this.status(),
       timeline: source.timeline,
+      draftRooms: source.draftRooms,
     })
   }
 
@@ -169,6 +172,9 @@ function lazily(
   return {
     get timeline() {
       return make.timeline()
+    },
+    get draftRooms() {
+      return make.draftRooms()
     },
     get cluster() {
       made.cluster ??= make.cluster()

@@ -55,6 +55,27 @@ const healthOf = (db: Database): string => db.cluster.status().health
 
 describe('joining a room', () => {
   test(
+    'a database that is opened with another room refuses the drafts of the first, and sends its new ones',
+    async () => {
+      const other = await openIn('other', roomOf('second', { bootstrap: true }))
+      await other.put('theirs', 1)
+      const mutators = { put: (tx: Transaction, key: string) => void tx.put(key, 1) }
+      const options = { name: 'me', storage: { dir: folder.in('me') }, mutators }
+      const first = await open({ ...options, cluster: roomOf('first', { bootstrap: true }) })
+      await first.put('own', 1)
+      await first.cluster.leave()
+      await first.mutate.put('early').kept
+      await first.close()
+      const second = await open({ ...options, cluster: roomOf('second', { onConflict: 'discard-local' }) })
+      opened.push(second as Database)
+      await second.mutate.put('late').committed
+      expect(second.drafts.current).toMatchObject([{ args: 'early', code: 'ABSENT' }])
+      expect(await other.getMany(['early', 'late'])).toEqual([undefined, 1])
+    },
+    testMsMax,
+  )
+
+  test(
     "open with `cluster` resolves as a member; both read each other's writes, also while a third leaves",
     async () => {
       const a = await openIn('a', roomOf('r1'))

@@ -29,6 +29,7 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
+import { assertOwnRoom } from './own-room.ts'
 import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
 
@@ -156,7 +157,8 @@ export class PeerChannel implements DraftChannel {
     const first = offered[0]!.draft.serial
     const { found, isCommitted } = await this.watermark.readIn(tx, attempt.isLocal)
     // The peer may have lost data since these drafts were taken up.
-    if (lacksData(core.statusSnapshot().cluster)) throw missingData()
+    const status = core.statusSnapshot()
+    if (lacksData(status.cluster)) throw missingData()
     const isPassed = hasPassed(found, first)
     const end = offered.findIndex(
       ({ draft }, i) => draft.serial !== first + i || hasPassed(found, draft.serial) !== isPassed,
@@ -172,7 +174,9 @@ export class PeerChannel implements DraftChannel {
     if (deliveries.length > 1) for (const { draft } of deliveries) expectBuiltIn(tx, draft)
     const totals = new TotalSteps(tx)
     const endMs = core.clock.now() + batchMax.ms
-    for (const { draft } of deliveries) {
+    for (const delivery of deliveries) {
+      assertOwnRoom(delivery, status)
+      const { draft } = delivery
       const { claim, inContext } = this.callOf(draft)
       const creator = claim && this.options.life.state.drafts.get(claim.creator)?.stored
       // D30: the outcomes of the drafts so far refuse it.

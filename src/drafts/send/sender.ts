@@ -22,7 +22,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { lacksData } from '../../core-ports/missing-data.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
-import type { Backend, Uploading } from '../../core-ports/ports.ts'
+import type { Backend, StatusSnapshot, Uploading } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import type { Cancel, Random } from '../../platform.ts'
 import { limitOf } from '../format/refusal.ts'
@@ -67,7 +67,7 @@ export interface SenderOptions {
   readonly holdups: Holdups
   /** Undefined if drafts run on this peer. */
   readonly elsewhere: DraftsElsewhere | undefined
-  /** The drafts are for this room. Undefined: for the database, in whichever room it is. */
+  /** The drafts are for this room. Undefined: each is for the room that its id names (D33). */
   readonly room: string | undefined
 }
 
@@ -90,12 +90,15 @@ export class Sender {
   private obstacle: string | undefined
   /** Set when the first draft is made here. */
   private floor: number | undefined
+  private status: StatusSnapshot | undefined
 
   constructor(options: SenderOptions) {
     this.options = options
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
     this.queries = new QueryOrder(options.life)
-    this.unsubscribe = options.core.subscribe(({ cluster }) => {
+    this.unsubscribe = options.core.subscribe(status => {
+      this.status = status
+      const { cluster } = status
       if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
       const reach = reachOf(cluster, options.room)
       if (reach === options.life.state.reach) return
@@ -106,6 +109,11 @@ export class Sender {
       this.retries = 0
       this.wake()
     })
+  }
+
+  /** D33. Undefined for a lone database, and for the user of a host. */
+  get roomOfData(): number | undefined {
+    return this.options.elsewhere === undefined ? this.status?.draftRooms?.[0]?.room : undefined
   }
 
   /** A new draft needs a greater serial (D15). */

@@ -55,7 +55,7 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated'>
+  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated' | 'noted'>
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -222,6 +222,7 @@ export class Staging {
       onChange()
     }
     void this.queue.run(async () => {
+      await room.noted
       if (job === 'saving' && this.isDiscarding) return this.keepOnly(undefined).then(end, end)
       if (job === 'saving' && room.needsProof && isContradicted(life.peer)) return end(unprovenCommits())
       const origin = life.peer.cluster

@@ -12,17 +12,18 @@ import { coreJoin } from '../../core-ports/join-options.ts'
 import { decodeLink, encodeLink, formerOf } from '../../core-ports/link.ts'
 import { invalid } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
-import type { CoreJoin, CoreMove, CoreShare } from '../../core-ports/ports.ts'
+import type { CoreJoin, CoreMove, CoreShare, DraftRoom } from '../../core-ports/ports.ts'
 import type { Directory, Platform } from '../../platform.ts'
 import { endOfHistory, isBeyond, unprovenCommits } from '../move/history-end.ts'
 import { recordReturn } from '../move/removal.ts'
 import type { Rows } from '../move/rows.ts'
 import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
-import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
+import { hasMergedBranches, hasSplit, hasSplitFrom, noteSplit } from '../move/splits.ts'
 import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
 import { outcome } from '../outcome.ts'
 import { LinkFile } from './link-file.ts'
 import * as machine from './machine.ts'
+import { draftRooms, type Passage, passageOf, withPassage } from './passages.ts'
 import { Stays } from './stay.ts'
 import { viewOf } from './view.ts'
 
@@ -48,6 +49,8 @@ const tick: machine.Event = { type: 'tick' }
 
 export class Room {
   readonly file: LinkFile
+  /** Resolves when the last passage is stored. The store is not dropped before. Never rejects. */
+  noted: Promise<void> | undefined
   private readonly host: RoomHost
   private readonly stays: Stays
   private readonly view: machine.View
@@ -71,6 +74,10 @@ export class Room {
 
   get isInRoom(): boolean {
     return this.stays.current !== undefined
+  }
+
+  get draftRooms(): readonly DraftRoom[] {
+    return draftRooms(this.file.passages, this.link, this.view)
   }
 
   get hasMoved(): boolean {
@@ -256,6 +263,9 @@ export class Room {
     const { life, rows, leave } = this.host
     // The search has found its room while the link was stored.
     if (replaces && machine.isIn(this.view.stay, join) && !this.view.isSearching) return this.stays.join(join, true)
+    const passage = passageOf(this.file.passages, join, this.view)
+    // Not awaited, because the machine counts on a job that begins in this turn.
+    if (passage !== undefined) this.noted = this.note(passage, join).catch(this.report)
     const { lockout, id, holdsRequests } = life.peer
     const home = decodeHome(life.store.superblock.home)
     // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
@@ -276,6 +286,15 @@ export class Room {
     } finally {
       if (isReturning) lockout.returning.delete(id)
     }
+  }
+
+  private async note(passage: Passage, { onConflict }: CoreJoin): Promise<void> {
+    const { file, host } = this
+    file.passages = withPassage(file.passages, passage)
+    // FORK10. If the row cannot be read, the data may be a copy.
+    if (onConflict === 'merge' && (await hasSplit(host.rows).catch(() => true)))
+      file.passages = file.passages.map(one => (one === passage ? { ...one, takes: 'inserts' } : one))
+    await file.save()
   }
 
   /** SEAL9. A server that the room has left may be gone for good, so only the others count. */

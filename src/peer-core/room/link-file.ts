@@ -3,8 +3,8 @@
  * value, and the last one counts. Releases before 0.3 ignore the file.
  *
  * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
- * are the other `Links`, in a list of one element. They hold only for the record that follows
- * them. After a leave, that is a record which is no value.
+ * are the other `Links` and the passages, in a list of one element. They hold only for the record
+ * that follows them. Without a link, that is a record which is no value.
  */
 
 import type { LinkJoinOptions } from '../../api/types.ts'
@@ -14,6 +14,7 @@ import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { linkFile } from '../../peer-files/files.ts'
 import type { Directory } from '../../platform.ts'
 import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
+import type { Passage } from './passages.ts'
 
 export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'> {
   /** The stage of a move. `moved`: another device has sealed the room. */
@@ -34,6 +35,8 @@ export interface Links {
   readonly resealedIn?: string
 }
 
+type Stored = Links & { readonly passages?: readonly Passage[] }
+
 const noLink = Uint8Array.of(0xff)
 
 export class LinkFile {
@@ -41,6 +44,8 @@ export class LinkFile {
    * See `JoinOptions.compress`. It holds until the application changes it, and `save` stores it.
    */
   compress: boolean | undefined
+  /** `save` stores these, too. */
+  passages: readonly Passage[] = []
   /** The links as of the last call, which may not be durable yet. */
   private links: Links = {}
   private readonly directory: Directory
@@ -54,16 +59,21 @@ export class LinkFile {
 
   /** Call this only if the file exists. */
   async load(): Promise<Links> {
-    let others: Links = {}
+    let others: Stored = {}
     const file = await RecordFile.open(this.directory, linkFile, ({ content }) => {
       const decoded = decodeValue(content, 0, content.length)
       const value = decoded.ok ? decoded.value : undefined
       if (typeof value === 'boolean') this.compress = value
       else if (Array.isArray(value)) others = value[0]
-      else [this.links, others] = [{ ...others, remembered: value as Remembered | undefined }, {}]
+      else {
+        const { passages = [], ...links } = others
+        this.links = { ...links, remembered: value as Remembered | undefined }
+        this.passages = passages
+        others = {}
+      }
     })
     await file.close()
-    this.stored = concatBytes(...recordsOf(this.links, this.compress))
+    this.stored = concatBytes(...this.recordsOf(this.links))
     return this.links
   }
 
@@ -71,7 +81,7 @@ export class LinkFile {
     this.links = links
     return this.queue.run(async () => {
       const { directory, stored } = this
-      const records = recordsOf(links, this.compress)
+      const records = this.recordsOf(links)
       const bytes = records.length === 0 ? undefined : concatBytes(...records)
       if (bytes === undefined ? stored === undefined : stored !== undefined && equalBytes(bytes, stored)) return
       this.stored = new Uint8Array()
@@ -85,9 +95,14 @@ export class LinkFile {
       this.stored = bytes
     })
   }
+
+  private recordsOf(links: Links): readonly Uint8Array[] {
+    const { passages, compress } = this
+    return recordsOf(passages.length === 0 ? links : { ...links, passages }, compress)
+  }
 }
 
-function recordsOf({ remembered, ...others }: Links, compress: boolean | undefined): readonly Uint8Array[] {
+function recordsOf({ remembered, ...others }: Stored, compress: boolean | undefined): readonly Uint8Array[] {
   const hasOthers = Object.values(others).some(value => value !== undefined)
   if (remembered === undefined) return hasOthers ? [encodeValue([others]).slice(), noLink] : []
   const values = [compress, hasOthers ? [others] : undefined, remembered]

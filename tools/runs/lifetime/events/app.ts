@@ -73,7 +73,8 @@ export const appEvents = {
   },
   withdraw(scene) {
     const page = pageOf(scene)
-    if (page !== undefined && page.waiting.length > 0) page.withdraw(scene.random.pick(page.waiting))
+    const edits = page?.waiting.filter(({ id }) => scene.context.drafts.has(id)) ?? []
+    if (edits.length > 0) page!.withdraw(scene.random.pick(edits))
   },
   'weeks-pass'(scene) {
     const { context, server, random } = scene

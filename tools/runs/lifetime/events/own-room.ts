@@ -79,6 +79,7 @@ async function shareAndClearOut(scene: Scene): Promise<void> {
   const { context, device, random } = scene
   const db = await updatedDb(scene)
   if (db === undefined || !(await succeeds(scene, 'share', db.cluster.share({ via })))) return
+  deleteLate(scene, db)
   const { notes } = db.collections
   const clearOut = async (): Promise<void> => {
     const isOwn = (id: unknown) => context.history.edits.some(one => one.isApart && one.text === `insert ${id}`)
@@ -97,6 +98,20 @@ async function shareAndClearOut(scene: Scene): Promise<void> {
     () => context.history.stuck.push(`the join of ${device.name} resolves, but it is in another room`),
     error => isHarmonyError(error, 'VALIDATION') || context.failure('call', 'a join from another room')(error),
   )
+}
+
+/** The user will delete a note of the copy as the merge begins, so that this draft is pending. */
+function deleteLate({ context, device }: Scene, db: AppDatabase): void {
+  if (!context.traits.includes('late deletions') || db.cluster.status().merge !== undefined) return
+  const end = db.cluster.subscribe(({ merge }) => {
+    if (merge === undefined) return
+    end()
+    if (merge !== 'waiting') return
+    context.tell(`  ${device.name} deletes b in its own room, with a draft`)
+    context.history.deletedElsewhere.add('b')
+    const draft = db.draft.notes.delete('b')
+    draft.committed.catch(() => draft.dismiss()).catch(() => {})
+  })
 }
 
 async function leaveAndReturn(scene: Scene): Promise<void> {

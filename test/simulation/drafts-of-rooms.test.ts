@@ -1,0 +1,122 @@
+/** D33: a pending draft goes only where the data of its room go. */
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { simulate } from '../../platform/simulation/cluster.ts'
+import { via } from './witness-world.ts'
+
+const collections = { notes: { schema: z.object({ id: z.string(), text: z.string() }), key: 'id' } } as const
+
+async function world(seed: string) {
+  const cluster = simulate(seed)
+  const device = async (name: string, ...ids: string[]) => {
+    const peer = cluster.peer(name, { collections, offline: true })
+    await peer.open()
+    for (const id of ids) await cluster.run(peer.db.collections.notes.insert({ id, text: name }))
+    return peer
+  }
+  const [laptop, other, phone] = [
+    await device('laptop', 'a', 'b'),
+    await device('other', 'a', 'b'),
+    await device('phone'),
+  ]
+  const first = await cluster.run(laptop.db.cluster.share({ via }))
+  const second = await cluster.run(other.db.cluster.share({ via }))
+  await cluster.run(phone.db.cluster.join(first))
+  const leaveAndEdit = async (): Promise<void> => {
+    await cluster.run(phone.db.cluster.leave())
+    const { notes } = phone.db.draft
+    const drafts = [notes.delete('a'), notes.update('b', { text: 'edit' }), notes.insert({ id: 'c', text: 'new' })]
+    await cluster.run(Promise.all(drafts.map(({ kept }) => kept)))
+  }
+  const notesOf = async ({ db }: typeof phone): Promise<string> => {
+    await cluster.advance(5000)
+    return (await cluster.run(db.collections.notes.find())).map(({ id, text }) => `${id}=${text}`).join(' ')
+  }
+  const listed = () => phone.db.drafts.current!.map(({ code, state }) => code ?? state).join()
+  /** The phone is killed as soon as it has dropped its store. */
+  const joinAndCrash = async (link: string, onConflict: 'merge' | 'discard-local'): Promise<void> => {
+    const { clusterId } = phone.db.cluster.status()
+    phone.db.cluster.join(link, { onConflict }).catch(() => {})
+    while (phone.db.cluster.status().clusterId === clusterId) await cluster.advance(1)
+    phone.crash()
+    await phone.open()
+    await cluster.run(phone.db.cluster.join(link, { onConflict }))
+  }
+  const join = (link: string, onConflict: 'merge' | 'discard-local', crashes: boolean): Promise<unknown> =>
+    crashes ? joinAndCrash(link, onConflict) : cluster.run(phone.db.cluster.join(link, { onConflict }))
+  return { cluster, device, laptop, other, phone, first, second, leaveAndEdit, notesOf, listed, join }
+}
+
+const edited = 'b=edit c=new'
+
+test.each([false, true])('discard-local refuses the drafts of another room; crash: %s', async crashes => {
+  const w = await world('discard')
+  await w.leaveAndEdit()
+  await w.join(w.second, 'discard-local', crashes)
+  w.phone.db.draft.notes.insert({ id: 'd', text: 'later' })
+  expect(await w.notesOf(w.other)).toBe('a=other b=other d=later')
+  expect(w.listed()).toBe('ABSENT,ABSENT,ABSENT')
+  expect(w.phone.db.drafts.current![2]!.args).toMatchObject({ document: { id: 'c' } })
+})
+
+test.each([false, true])('the drafts of a copy only add to the first room; crash: %s', async crashes => {
+  const w = await world('copy')
+  await w.cluster.run(w.phone.db.cluster.leave())
+  const [friend, copy] = [await w.device('friend'), await w.cluster.run(w.phone.db.cluster.share({ via }))]
+  await w.cluster.run(friend.db.cluster.join(copy))
+  await w.leaveAndEdit()
+  await w.join(w.first, 'merge', crashes)
+  expect([await w.notesOf(w.laptop), w.listed()]).toEqual(['a=laptop b=laptop c=new', 'ABSENT,ABSENT'])
+})
+
+test.each([false, true])('drafts follow a merge into another room; crash: %s', async crashes => {
+  const w = await world('merge')
+  await w.cluster.run(w.other.db.collections.notes.deleteMany({ where: { text: 'other' } }))
+  await w.leaveAndEdit()
+  await w.join(w.second, 'merge', crashes)
+  expect([await w.notesOf(w.other), w.listed()]).toEqual([edited, ''])
+})
+
+test('a merge that has failed does not let the drafts follow a later discard-local', async () => {
+  const w = await world('failed merge')
+  await w.leaveAndEdit()
+  w.cluster.isolate('phone')
+  const joining = w.phone.db.cluster.join(w.second, { onConflict: 'merge', timeoutMs: 1000 })
+  await expect(w.cluster.run(joining)).rejects.toMatchObject({ code: 'TIMEOUT' })
+  w.cluster.heal()
+  await w.join(w.second, 'discard-local', false)
+  expect(await w.notesOf(w.other)).toBe('a=other b=other')
+})
+
+test('a room without data keeps its drafts from a room that needs no onConflict', async () => {
+  const w = await world('empty')
+  const owner = await w.device('owner')
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await w.join(await w.cluster.run(owner.db.cluster.share({ via })), 'discard-local', false)
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await w.cluster.run(w.phone.db.draft.notes.insert({ id: 'c', text: 'new' }).kept)
+  await w.cluster.run(w.phone.db.cluster.join(w.second))
+  expect([await w.notesOf(w.other), w.listed()]).toEqual(['a=other b=other', 'ABSENT'])
+})
+
+test('drafts return to their room after a join that has failed, also with discard-local', async () => {
+  const w = await world('return')
+  await w.leaveAndEdit()
+  await expect(w.cluster.run(w.phone.db.cluster.join(w.second))).rejects.toMatchObject({ code: 'ROOM_CONFLICT' })
+  await w.join(w.first, 'discard-local', false)
+  expect(await w.notesOf(w.laptop)).toBe(edited)
+})
+
+test('drafts follow their data into a copy', async () => {
+  const w = await world('share')
+  await w.leaveAndEdit()
+  await w.cluster.run(w.phone.db.cluster.share({ via }))
+  expect([await w.notesOf(w.phone), await w.notesOf(w.laptop)]).toEqual([edited, 'a=laptop b=laptop'])
+})
+
+test('drafts follow a move of their room, also with discard-local', async () => {
+  const w = await world('move')
+  await w.leaveAndEdit()
+  await w.join(await w.cluster.run(w.laptop.db.cluster.move()), 'discard-local', false)
+  expect(await w.notesOf(w.laptop)).toBe(edited)
+})
