@@ -302,7 +302,7 @@ export interface StatusSnapshot {
   /** As `Data.timeline`. Default: the id of the cluster. */
   readonly timeline?: string
   /**
-   * The rooms whose drafts may run on this peer's data (D33), beginning with the room of those data.
+   * The rooms whose drafts may run on this peer's data (D33). The first is that of the data.
    * Empty outside of any room. Hosts, and peers up to release 0.5, do not say.
    */
   readonly draftRooms?: readonly DraftRoom[]

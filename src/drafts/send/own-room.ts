@@ -3,8 +3,8 @@
  *      by a move, a share or a merge. A merge from a copy only adds (FORK10), and so do its drafts.
  *
  * The hash of the room follows the random digits of the draft's id, where every outbox and every
- * release keeps it. A draft without one runs in any room. It is from a lone database, from a release
- * up to 0.5, or in an outbox that only one room has.
+ * release keeps it. A draft without one runs in any room. It is from a lone database, from a
+ * release up to 0.5, or in an outbox that only one room has.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { StatusSnapshot } from '../../core-ports/ports.ts'

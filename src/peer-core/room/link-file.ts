@@ -9,12 +9,13 @@
 
 import type { LinkJoinOptions } from '../../api/types.ts'
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
+import type { RoomHash } from '../../cluster/life/home.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { DraftRoom } from '../../core-ports/ports.ts'
 import { linkFile } from '../../peer-files/files.ts'
 import type { Directory } from '../../platform.ts'
 import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
-import type { Passage } from './passages.ts'
 
 export interface Remembered extends Pick<LinkJoinOptions, 'link' | 'rtc' | 'tcp' | 'role' | 'onConflict'> {
   /** The stage of a move. `moved`: another device has sealed the room. */
@@ -33,6 +34,16 @@ export interface Links {
   readonly sealed?: readonly string[]
   /** The cluster in which the device has last made sure of those seals (SEAL9). */
   readonly resealedIn?: string
+}
+
+/** See `passages.ts`. */
+export interface Passage {
+  /** The cluster of the data when the join began. */
+  readonly cluster: string
+  readonly from: RoomHash
+  readonly to: RoomHash
+  /** Which drafts come along. Undefined: none, unless the whole cluster has changed its room. */
+  readonly takes: DraftRoom['takes'] | undefined
 }
 
 type Stored = Links & { readonly passages?: readonly Passage[] }

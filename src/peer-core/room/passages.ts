@@ -7,16 +7,8 @@
 import { type RoomHash, roomHash } from '../../cluster/life/home.ts'
 import { formerOf } from '../../core-ports/link.ts'
 import type { CoreJoin, DraftRoom } from '../../core-ports/ports.ts'
+import type { Passage } from './link-file.ts'
 import type { View } from './machine.ts'
-
-export interface Passage {
-  /** The cluster of the data when the join began. */
-  readonly cluster: string
-  readonly from: RoomHash
-  readonly to: RoomHash
-  /** Which drafts come along. Undefined: none, unless the whole cluster has changed its room. */
-  readonly takes: DraftRoom['takes'] | undefined
-}
 
 const passagesMax = 8
 
