@@ -30,7 +30,8 @@ async function world(seed: string) {
   }
   const notesOf = async ({ db }: typeof phone): Promise<string> => {
     await cluster.advance(5000)
-    return (await cluster.run(db.collections.notes.find())).map(({ id, text }) => `${id}=${text}`).join(' ')
+    const notes = (await cluster.run(db.collections.notes.find())) as readonly { id: string; text: string }[]
+    return notes.map(({ id, text }) => `${id}=${text}`).join(' ')
   }
   const listed = () => phone.db.drafts.current!.map(({ code, state }) => code ?? state).join()
   /** The phone is killed as soon as it has dropped its store. */
@@ -71,7 +72,7 @@ test.each([false, true])('the drafts of a copy only add to the first room; crash
 
 test.each([false, true])('drafts follow a merge into another room; crash: %s', async crashes => {
   const w = await world('merge')
-  await w.cluster.run(w.other.db.collections.notes.deleteMany({ where: { text: 'other' } }))
+  for (const id of ['a', 'b']) await w.cluster.run(w.other.db.collections.notes.delete(id))
   await w.leaveAndEdit()
   await w.join(w.second, 'merge', crashes)
   expect([await w.notesOf(w.other), w.listed()]).toEqual([edited, ''])

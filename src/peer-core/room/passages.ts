@@ -13,8 +13,14 @@ import type { View } from './machine.ts'
 const passagesMax = 8
 
 /** The room of the data that the device shows. A staged copy still belongs to the former one. */
-function roomOfData(passages: readonly Passage[], { copy, home }: View): RoomHash | undefined {
-  return passages.find(({ cluster }) => cluster === copy?.origin)?.from ?? home.room
+function roomOfData(passages: readonly Passage[], view: View): RoomHash | undefined {
+  const { copy, home, stay } = view
+  const passage = passages.find(({ cluster }) => cluster === copy?.origin)
+  if (passage !== undefined) return passage.from
+  if (home.standing === 'member' || home.standing === 'left') return home.room
+  // A device that has given up its first join is a lone database again.
+  const sought = stay && roomHash(stay.room)
+  return sought === home.room || view.hasOtherMembers ? sought : undefined
 }
 
 /** Undefined if the join leads to no other room, or goes on with a passage. */
