@@ -31,12 +31,12 @@ export const excuses = {
   'reused id': {
     codes: [],
     events: [],
-    sentence: 'An edit by a chosen id may reach another document, once the first was deleted, lost or refused.',
+    sentence: 'An edit may reach another document with that id, once the first was deleted, lost or refused.',
   },
   'unkept draft': {
     codes: ['ABSENT', 'VALIDATION'],
     events: [],
-    sentence: 'A draft may be refused if its page ends before it is kept, and so may later ones for its document.',
+    sentence: 'A draft may be refused if its page ends before `kept` resolves, and so may later ones for its document.',
   },
   'lost commits': {
     codes: [],
@@ -77,31 +77,30 @@ export const excuses = {
     codes: ['COMMIT_UNKNOWN'],
     events: ['device-restored'],
     sentence:
-      'A draft that was in the backup of a restored device may be refused with `COMMIT_UNKNOWN`. So may a new draft that changes a document which such a draft is waiting to create.',
+      'On a restored device, drafts from its backup may get `COMMIT_UNKNOWN`, and in rare cases so may new ones.',
   },
   'merged draft': {
     codes: ['COMMIT_UNKNOWN'],
     events: ['directory-put-back', 'room-replaced'],
     sentence:
-      'The same holds for an unanswered draft whose commit the host has lost, if a member has merged its result.',
+      'If you put back an older host and a member merges, a draft that was sent but not answered may get `COMMIT_UNKNOWN`.',
   },
   'backdated draft': {
     codes: ['COMMIT_UNKNOWN'],
     events: ['device-restored'],
     sentence:
-      'If the clock of a restored device has moved back, the drafts that it makes before it reaches its room may be refused with `COMMIT_UNKNOWN` in two cases.',
+      'On a restored device, drafts from its backup may get `COMMIT_UNKNOWN`, and in rare cases so may new ones.',
   },
   'copied device': {
     codes: ['COMMIT_UNKNOWN', 'LOCKED'],
     events: ['device-copied'],
     sentence:
-      'If one misses the answer to a draft while the other commits, it may get `COMMIT_UNKNOWN`. A call may fail with `LOCKED` while one of them takes a new id.',
+      'On a copied device and its original, drafts may get `COMMIT_UNKNOWN`, and calls may briefly fail with `LOCKED`.',
   },
   'forgotten answer': {
     codes: ['COMMIT_UNKNOWN'],
     events: ['weeks-pass'],
-    sentence:
-      'A host forgets its answers after 30 days, so a draft that has missed its answer may then get `COMMIT_UNKNOWN`.',
+    sentence: 'After 30 days away from its host, a draft that was sent but not answered may get `COMMIT_UNKNOWN`.',
   },
   'partial merge': {
     codes: [],
@@ -133,7 +132,7 @@ export const excuses = {
       'room-replaced',
       'move-forced',
     ],
-    sentence: 'In a merge after a fork, an edit on one side beats a deletion on the other.',
+    sentence: 'In a merge after a fork, an edit on one side beats a deletion on the other',
   },
   'wait for a merge': {
     codes: [],
@@ -143,7 +142,7 @@ export const excuses = {
   'discarded data': {
     codes: [],
     events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped', 'move-forced'],
-    sentence: "`onConflict: 'discard-local'` deletes data, because the app has asked for that.",
+    sentence: "`onConflict: 'discard-local'` deletes the device's data.",
   },
   'outdated page': {
     codes: ['VERSION_MISMATCH'],
@@ -164,31 +163,29 @@ export const excuses = {
   'wait for a token': {
     codes: [],
     events: [],
-    sentence: 'While its host answers, a member waits up to ten seconds for its token, which may name another user.',
+    sentence: 'While its host answers, a member waits up to ten seconds for its token.',
   },
   'refused token': {
     codes: ['UNAUTHORIZED'],
     events: ['token-expires', 'token-null', 'token-throws'],
-    sentence:
-      'If the host answers and refuses the token, `openDatabase` fails with `UNAUTHORIZED`, even on a device with a copy.',
+    sentence: 'If the host refuses the token, `openDatabase` fails with `UNAUTHORIZED`, even on a device with a copy.',
   },
   'copy of the last user': {
     codes: ['UNAUTHORIZED'],
     events: ['other-user'],
     sentence:
-      "Without a token by then, the last user's copy opens, and its new drafts are refused if the token is another user's.",
+      "If the token takes longer, the last user's copy opens. If another user has signed in, new drafts are refused",
   },
   'drafts of the last user': {
     codes: [],
     events: ['other-user'],
-    sentence:
-      "They count as the last user's drafts if the page ends before that refusal is stored, or if a backup from before it is restored.",
+    sentence: "If another user has signed in, new drafts are refused, or in rare cases count as the last user's.",
   },
   'removed user': {
     codes: ['FORBIDDEN'],
     events: ['removal'],
     sentence:
-      'A removed user gets `FORBIDDEN`, even for a draft whose answer was lost, and may not see their last commits.',
+      'A removed user gets `FORBIDDEN`, even for a draft that may have committed, and may not see their last commits.',
   },
   'guest without data': {
     codes: ['TIMEOUT', 'UNAUTHORIZED'],
@@ -236,7 +233,8 @@ export const excuses = {
   'fenced backup': {
     codes: ['LOCKED'],
     events: ['directory-put-back', 'second-host'],
-    sentence: 'A backup stops when a second host or an old directory uses its bucket, until the operator decides.',
+    sentence:
+      "A host's backup stops when a second host or an old directory uses its bucket, until you decide which is right.",
   },
   'refused restore': {
     codes: ['ABSENT', 'VALIDATION', 'EXISTS'],
