@@ -189,6 +189,7 @@ export class DraftDriver implements SentDrafts {
       case 'take base out':
         return this.bases.takeOut(effect.draft, effect.run)
       case 'refused':
+        if (effect.isNews) this.bases.doubt(effect.draft)
         return this.onRefused(effect.draft, effect.refusal, effect.isNews ? events : [])
       case 'show':
         return this.show(effect.drafts, effect.version, effect.isReadable)
@@ -382,7 +383,7 @@ export class DraftDriver implements SentDrafts {
     const call = this.state.drafts.get(id)
     if (call === undefined || (receiver === 'here' && !isOld(call))) return decodeArgument(args)
     await this.bases.complete(call, this.options.outbox)
-    return this.bases.withBase(call)
+    return receiver === 'here' ? this.bases.withBase(call) : this.bases.forHost(call)
   }
 
   async renumber(from: number, after: number): Promise<boolean> {
@@ -411,7 +412,9 @@ export class DraftDriver implements SentDrafts {
 
   passBasesOn(decisions: readonly Decision[]): Promise<unknown> {
     const groups = byDocument(this.state, this.callsOf(decisions))
-    return Promise.all([...groups].flatMap(([run, calls]) => this.bases.passOn(calls, run)))
+    const refused = this.callsOf(decisions.filter(({ outcome }) => 'reason' in outcome))
+    const doubting = refused.flatMap(call => this.bases.doubt(call))
+    return Promise.all([...doubting, ...[...groups].flatMap(([run, calls]) => this.bases.passOn(calls, run))])
   }
 
   async dependentsOf(decisions: readonly Decision[], sent: number): Promise<Decision<Refusal>[]> {

@@ -82,10 +82,15 @@ const kept = [
   [71974511, 21],
   [71975515, 0],
   [71977059, 99],
+  [75100016, 75],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {
   expect(await checkLaws(fc.sample(cases, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
+})
+
+test.each([[4, 23]])('the laws hold for a kept case over renames: seed %i, case %i', async (seed, at) => {
+  expect(await checkLaws(fc.sample(casesOverRenames, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
 })
 
 test('the model finds faults of release 0.5', async () => {

@@ -1,10 +1,15 @@
-/** Guests who write documents that their host cannot migrate. */
+/** Guests who write documents that their host has migrated, or cannot migrate. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../platform/simulation/cluster.ts'
 import { collection } from '../../src/collections/define.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
+import { type App, nextApp } from './laws/model/app.ts'
+import type { Field } from './laws/model/schema.ts'
+import { draftOf } from './laws/paths.ts'
+import { preload, Site } from './laws/site.ts'
+import { thisBuild } from './mixed-builds.ts'
 
 const lamps = (version: number) =>
   collection({
@@ -59,4 +64,42 @@ test('a guest reads its own documents by an index, although that of another user
   const own = { index: 'byOwner', eq: ['bob'] } as const
   expect(await cluster.run(notes.find(own))).toEqual([{ id: 1, owner: 'bob' }])
   expect(await cluster.run(notes.liveCount(own).ready)).toBe(1)
+})
+
+test.each([
+  ['mutator', 'second', 2],
+  ['draft', 'first', 0],
+] as const)('D18 a hidden field counts only if the %s in flight before is committed', async (path, fresh, refusals) => {
+  const flag = (name: string): Field => ({ name, shape: { type: 'boolean' }, presence: 'optional' })
+  const [field, partner] = [flag('hidden'), flag('hiding')]
+  const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
+  const first: App = { library: 'zod', shape: { type: 'object', fields: [id, field, partner] }, indexes: {} }
+  const second = nextApp(first, { kind: 'rename', field, path: field.name, partner, failsFor: undefined })
+  await preload(thisBuild)
+  const site = new Site('guest', thisBuild)
+  const play = async () => {
+    await site.start(first)
+    for (const id of ['a', 'b']) await site.other.collections.things.insert({ id, hiding: true })
+    const page = await site.open(first)
+    page.db.collections.things.live().subscribe(() => {})
+    await site.settle()
+    page.hold()
+    // The host asks for the base of the first draft. The others then leave with theirs.
+    for (const [id, change, way] of [
+      ['b', { hiding: false }, 'draft'],
+      ['a', { hidden: true }, path],
+      ['a', { hiding: false }, 'draft'],
+    ] as const) {
+      draftOf(page.db, { method: 'update', id, change }, way)
+      await site.settle()
+    }
+    await page.close()
+    await site.deploy(second, thisBuild)
+    const { db } = await site.open(second)
+    await Promise.allSettled((await db.drafts.ready).map(({ committed }) => committed))
+    await site.settle()
+    expect(await site.other.collections.things.get('a')).toEqual({ id: 'a', fresh })
+    expect(db.drafts.current).toHaveLength(refusals)
+  }
+  await site.run(play())
 })

@@ -12,7 +12,7 @@ import type { Run } from '../inference/changed-document.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../inference/declared-names.ts'
 import { loadOverMigration } from '../inference/loaded.ts'
 import { migrated } from '../inference/migrated-document.ts'
-import type { OldWrite, Update } from '../inference/migrated-write.ts'
+import type { Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -22,7 +22,7 @@ import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
-import { namesFor, namesOfDraft, withoutLeft } from './names.ts'
+import { namesFor, namesOfDraft, tagsAgainst, withoutLeft } from './names.ts'
 import { withFillings } from './output.ts'
 import { assertNotRefused } from './refusals.ts'
 
@@ -69,33 +69,44 @@ export function draftedEdit(
   // `undefined` leaves a field with a default alone, so the base's value must not be written back.
   // A base that newer code has read comes without `made`, so the author names those fields.
   const defaulted: unknown[] = [names?.['defaulted']].flat()
-  const isWritten = ([field, value]: [string, unknown]): boolean =>
+  const isWritten = ([field, value]: [string, unknown], known: Fields | undefined): boolean =>
     write === 'put' ||
     fields[field] !== undefined ||
-    (value === undefined ? !defaulted.includes(field) : !isSame(value, fieldOf(base, field)))
-  const old: Omit<OldWrite, 'author'> = {
-    write,
-    from,
-    fields: Object.fromEntries(Object.entries({ ...fields, ...made }).filter(isWritten)),
-    base,
-    isOutput: write === 'put' || !!base,
+    (value === undefined ? !defaulted.includes(field) : !isSame(value, fieldOf(known, field)))
+  /** The variant of the base has stripped a field of the update, which another one would keep. */
+  const isOfOtherVariant = async (current: Fields, former: Fields | undefined): Promise<boolean> => {
+    const tags = base === undefined ? [] : tagsAgainst(names, base, fields)
+    if (tags.length === 0 || former !== undefined) return tags.some(tag => !isSame(base![tag], former![tag]))
+    return !(await (await loadOverMigration()).hasTagsOf(definition, from, base!, tags, current))
   }
+  const doubts = { refused: fieldOf(argument, 'refused'), undecided: fieldOf(argument, 'undecided') }
   // A field that the new version has dropped is no typing error.
   const quiet = { ...definition, warn: undefined }
   const migrating = (plain: Edit): Edit =>
     over(plain, async (current, stored) => {
       // A document that is not rewritten yet also has what others have written since the base.
-      const isOld = stored !== undefined && schemaVersionOf(stored) === from
-      const based = isOld ? { ...old, base: storedFields(stored, name) } : old
-      const author = namesFor(names, merged(based.base, fields))
+      const former = stored !== undefined && schemaVersionOf(stored) === from ? storedFields(stored, name) : undefined
+      const [known, output] = (await isOfOtherVariant(current, former)) ? [] : [base, made]
+      const given = Object.fromEntries(Object.entries({ ...fields, ...output }).filter(one => isWritten(one, known)))
+      const author = namesFor(names, merged(former ?? known ?? current, fields))
       const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
       // Only a patched field is certain to be the same in both versions.
       const isKept = (place: Place, field: string) =>
         place.length > 0 && !fieldsOf(definition).strips(place, field, merged(current, fields), 'every')
-      const filled = withFillings(names?.['filled'], current, old.fields, isKept)
+      const filled = withFillings(names?.['filled'], current, given, isKept)
+      const isOutput = write === 'put' || !!known
       return (await loadOverMigration()).migratedWrite(
         quiet,
-        { ...based, fields: filled, author, defaults },
+        {
+          write,
+          from,
+          fields: filled,
+          isOutput,
+          author,
+          base: former ?? known,
+          doubts: former ? undefined : doubts,
+          defaults,
+        },
         current,
         update,
       )

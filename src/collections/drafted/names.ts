@@ -13,7 +13,7 @@ import { type DeclaredNames, declaredNames, type NamesAt, namesIn } from '../inf
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
 import type { Shape } from '../schema/field-types.ts'
-import { isPatch } from '../schema/operators.ts'
+import { isPatch, merged } from '../schema/operators.ts'
 import { resultAtOnce } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
@@ -129,6 +129,18 @@ export function namesFor(names: DeclaredNames | undefined, document: Fields): Na
     return namesIn({ ...names, ...joined((variants as Variant[]).filter(fits)) })
   } catch {
     return namesIn(undefined)
+  }
+}
+
+/** The tags by which this document lacks a field of the change that another variant declares. */
+export function tagsAgainst(names: DeclaredNames | undefined, document: Fields, change: Fields): string[] {
+  const declared = namesFor(names, merged(document, change))([])
+  try {
+    return ((names?.['variants'] ?? []) as Variant[])
+      .filter(([place, own]) => place.length === 0 && own.some(name => !declared?.has(name)))
+      .flatMap(([, , tags]) => tags.map(([place]) => String(place[0])))
+  } catch {
+    return []
   }
 }
 

@@ -27,6 +27,7 @@ import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { changedDocument } from './changed-document.ts'
 import { declaredNames, type NamesAt, namesIn, objectsAt, withFieldsOf } from './declared-names.ts'
+import { assertConfirmed, type Doubts, hasTagsOf } from './doubted-base.ts'
 import { assertConverted } from './former-fields.ts'
 import { partnersOf } from './list-pairs.ts'
 import {
@@ -54,6 +55,8 @@ export interface OldWrite {
   readonly isOutput: boolean
   readonly author: NamesAt
   readonly base: Fields | undefined
+  /** Undefined if the base is the stored document. */
+  readonly doubts: Doubts | undefined
   /** What earlier runs have drawn, as for an object that a patch creates. */
   readonly defaults?: DefaultsIn | undefined
 }
@@ -104,6 +107,11 @@ async function migratedWrite(
   for (const name of Object.keys(change)) routes.push(await routeOf(merging, name))
   const document = await validatedMerge(merging, await merge(merging, routes), update)
   await assertEffect(merging, routes, document)
+  // The value of a kept or renamed field does not come from the base.
+  if (old.doubts && isGuarded(merging) && routes.some(one => one.copies.length === 0 || one.derived.length > 0)) {
+    const derived = routes.flatMap(route => route.derived)
+    await assertConfirmed({ ...merging, before: before! }, derived, old.doubts)
+  }
   return document
 }
 
@@ -466,4 +474,4 @@ async function assertEffect(merging: Merging, routes: readonly Route[], document
 }
 
 /** What `loaded.ts` loads. */
-export const overMigration = { migratedWrite, assertConverted }
+export const overMigration = { migratedWrite, assertConverted, hasTagsOf }

@@ -26,6 +26,8 @@ export interface KeptBase {
   readonly document?: Fields | undefined
   /** As `DraftTarget.madeOn`. */
   readonly made?: Fields | undefined
+  /** The fields that it has from drafts that were refused since. True: any. */
+  readonly refused?: readonly string[] | true | undefined
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]
   /** On a creator that the argument lacks. */

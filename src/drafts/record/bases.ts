@@ -9,11 +9,13 @@ import { gapsIn } from '../../core-ports/encoding/blobs.ts'
 import { readOptions } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Backend } from '../../core-ports/ports.ts'
-import type { Fields } from '../../database/collection-layer.ts'
+import type { DraftedArgument, Fields } from '../../database/collection-layer.ts'
 import { decodeArgument } from '../format/arguments.ts'
 import { hasBase } from '../format/built-in.ts'
 import type { Call } from '../life/call.ts'
+import type { KeptBase } from '../life/kept-defaults.ts'
 import { byDocument } from '../life/machine.ts'
+import { serialOf } from '../life/ordered.ts'
 import type { Machine } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
@@ -55,6 +57,18 @@ function basesOf(run: Run): (Fields | undefined)[] {
     implied = after(call, base)
     return base
   })
+}
+
+/** Adds the fields that these drafts may write into the document of a later one. True: any. */
+function writtenBy(earlier: readonly Call[], { target }: Call, known?: KeptBase['refused']): KeptBase['refused'] {
+  if (known === true || target?.write !== 'update') return known
+  const names = new Set(known)
+  for (const one of earlier) {
+    if (!one.isOfApp && one.target?.name !== target.name) continue
+    if (one.target?.write !== 'update') return true
+    for (const name of Object.keys((one.args as DraftedArgument).change ?? {})) names.add(name)
+  }
+  return names.size > (known?.length ?? 0) ? [...names] : known
 }
 
 export class Bases {
@@ -136,8 +150,29 @@ export class Bases {
   }
 
   /** The argument of a draft, for a receiver with a newer version. */
-  withBase(call: Call): unknown {
-    return { ...(decodeArgument(call.bytes) as object), base: this.baseOf(call), made: call.defaults.base.made }
+  withBase(call: Call): object {
+    const { made, refused } = call.defaults.base
+    return { ...(decodeArgument(call.bytes) as object), base: this.baseOf(call), made, ...(refused && { refused }) }
+  }
+
+  /** As `withBase`, for a host, which may have refused drafts that are undecided here. */
+  forHost(call: Call): object {
+    const { all } = this.life.state.undecided
+    const undecided = writtenBy(all.slice(0, Math.max(0, all.indexOf(call))), call)
+    return { ...this.withBase(call), ...(undecided && { undecided }) }
+  }
+
+  /** For a draft that is refused. The bases of its successors may have its writes. */
+  doubt(refused: Call): Promise<void>[] {
+    const { documents, undecided } = this.life.state
+    const drafts = refused.target === undefined ? undecided : documents.get(refused.target.name)?.drafts
+    return [...(drafts?.added ?? [])].flatMap(call => {
+      const { base } = call.defaults
+      const fields = serialOf(call) > serialOf(refused) ? writtenBy([refused], call, base.refused) : base.refused
+      if (fields === base.refused) return []
+      call.defaults.base = { ...base, refused: fields }
+      return this.host.saveDefaults(call)
+    })
   }
 
   private baseOf(call: Call): Fields | undefined {

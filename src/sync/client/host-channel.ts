@@ -246,8 +246,11 @@ export class HostChannel implements DraftChannel {
     const offer = `${draft.mutator} ${unpackOperators(argument).version}`
     if (!this.migrated.has(offer)) return { args: encodeArgument({ ...argument, base: baseOnRequest }), offer }
     try {
-      const args = encodeArgument(await withBase())
-      if (args.length + headBytesMax <= this.core.writes.messageBytes) return { args }
+      const based = (await withBase()) as object
+      const args = encodeArgument(based)
+      // The host may ask again, for a base that follows no undecided draft.
+      if (args.length + headBytesMax <= this.core.writes.messageBytes)
+        return 'undecided' in based ? { args, offer } : { args }
     } catch (error) {
       if (!isHarmonyError(error, 'TOO_LARGE')) throw error
     }

@@ -130,7 +130,10 @@ export async function runDraft(
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
   const current = stored && write !== 'delete' ? await formerOf(stored, definition, write === 'put') : undefined
-  const document = await edit.decide(current, stored)
+  const document = await (async () => edit.decide(current, stored))().catch(error => {
+    // The guest sends the draft again when it knows the outcomes that its base depends on.
+    throw isHarmonyError(error, 'VERSION_MISMATCH') ? new ForGuest(error) : error
+  })
   const op: CoreOp | undefined =
     document === undefined
       ? stored && { type: 'delete', key }

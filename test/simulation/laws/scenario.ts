@@ -194,9 +194,6 @@ class Scenario {
     }
     const isMutator = needsMutator(call, step.path)
     if (isMutator && this.mayOmitNewField(call, screen)) return screen
-    // A merge loses the field that the other hides, so an update takes that one from its base.
-    const isBaseStored = this.drawn.rival.length === 0 && this.pending.size === 0
-    if (!isMutator && this.release.partner && 'change' in call && !isBaseStored) return screen
     // The next release runs a mutator, and its schema no longer checks the former field.
     if (isMutator && this.release.isConditional && verdict instanceof Refusal) return screen
     const earlier = [...this.pending.values()]

@@ -196,6 +196,33 @@ test('D18 a base brings back no field of a variant that an earlier draft has lef
   expect((await upgrade()).row).toEqual({ id: 'a', shape: { kind: 'dot' } })
 })
 
+test.each([{}, null])('D18 an update has its effect in a variant that its base lacks (%j)', async other => {
+  const dot = z.object({ id: z.string(), kind: z.literal('dot') })
+  const schema = z.discriminatedUnion('kind', [dot, dot.extend({ kind: z.literal('box'), count: z.number() })])
+  const releases = [rowsWith(schema), rowsWith(schema, { version: 2, migrate: (old: Old) => old })] as const
+  const { db, rows, upgrade } = await deviceWith(releases, { kind: 'dot' })
+  await rows.update('a', { count: 2 }).kept
+  await db.collections.rows.put({ id: 'a', kind: 'box', count: 1 } as never)
+  expect(await upgrade(other)).toMatchObject({ row: { kind: 'box', count: 2 }, refused: [] })
+})
+
+describe('D18 a field that a merge hides', () => {
+  const migrate = ({ id, done, known }: Row) => ({ id, state: done ? 'done' : known ? 'begun' : 'new' })
+  const merging = [rowsWith(declaring('done', 'known')), rowsWith(declaring('state'), { version: 2, migrate })] as const
+
+  test.each([
+    ['a refused mutator', 'done', 2],
+    ['a committed draft', 'begun', 0],
+  ])('is from %s', async (way, state, refusals) => {
+    const { db, rows, upgrade } = await deviceWith(merging, { done: true, known: false })
+    if (way === 'a refused mutator') db.mutate.set({ known: true })
+    else rows.update('a', { known: true, done: true })
+    await rows.update('a', { done: false }).kept
+    const { row, refused } = await upgrade()
+    expect([row, refused.length]).toEqual([{ id: 'a', state }, refusals])
+  })
+})
+
 test('D18 a released draft gets its base if the device still has the former document', async () => {
   const device = await deviceWith(joined, ab)
   await device.outbox.add(releasedUpdate({ first: 'C' }))
