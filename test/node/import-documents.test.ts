@@ -210,6 +210,50 @@ test('a schema that converts cells gets them as the import reads them', async ()
   expect(stored).toEqual([{ id: 'a', n: 1.5, at: day.$date }])
 })
 
+test.each([
+  ['.default(draw)', ''],
+  ['.default(draw)', '.transform(({ side, ...rest }) => ({ ...rest, team: side }))'],
+  ['.optional()', '.transform(({ paid, due, id }) => ({ id, paid, due, side: draw() }))'],
+])('a field that is drawn from two values changes no other: %s%s', async (own, end) => {
+  const drawing = (code: string) => code.replace(/draw/, "(() => (Math.random() < 0.5 ? 'a' : 'b'))")
+  const fields = `id: z.number(), paid: z.coerce.boolean(), due: z.coerce.date().optional(), side: z.string()${own}`
+  const rows = Array.from({ length: 80 }, (_, id) => ({ id, paid: 'false', ...(id < 40 ? { due: null } : { x: 1 }) }))
+  const { stored } = await imported(JSON.stringify(rows), ...withRules(drawing(fields), '', drawing(end)))
+  expect(stored.map(({ id, paid, due }) => [id, paid, due])).toEqual(
+    rows.slice(0, 40).map(({ id }) => [id, false, undefined]),
+  )
+})
+
+test('a field that only fills another one is no unknown field', async () => {
+  const end = '.transform(({ id, on, state }) => ({ id, on: on ?? state === "on" }))'
+  const rules = withRules('id: z.string(), on: z.boolean().optional(), state: z.any()', '', end)
+  expect((await imported('id,state\na,on', ...rules)).stored).toEqual([{ id: 'a', on: true }])
+})
+
+test.each<[string, string, unknown, string?]>([
+  ['z.string().pipe(z.coerce.date())', '01/02/2026', day],
+  ['z.string().pipe(z.coerce.date()).catch(new Date(5))', '01/02/2026', day],
+  ['z.string().transform(s => new Date(s).toISOString())', '01/02/2026', day.$date],
+  ['z.string().pipe(z.coerce.number())', '1.200', 1200],
+  ['z.string().transform(s => parseFloat(s))', '1,5', 1.5],
+  ['z.preprocess(v => parseFloat(v), z.number())', '1,5', 1.5],
+  ['z.string().length(5).pipe(z.coerce.number())', '1.200', 1.2, 'as 1.2'],
+  ['z.string().transform(s => s.slice(0, 10))', '2026-02-01 10:00', '2026-02-01'],
+  ['z.string().transform(s => s === "yes")', '5', false],
+  ["z.string().toLowerCase().pipe(z.enum(['en', 'de'])).catch('en')", 'EN', 'en', 'fallback'],
+  ["z.string().toLowerCase().pipe(z.enum(['en', 'de'])).catch('en').optional()", 'EN', 'en', 'fallback'],
+  ["z.enum(['English', 'German']).transform(s => s[0]).catch('E')", 'English', 'E', 'fallback'],
+  ["z.string().toLowerCase().pipe(z.enum(['en', 'de'])).catch('en')", 'FR', undefined],
+  ['z.coerce.boolean().catch(true)', 'false', false],
+])('%s reads the text %s', async (schema, v, expected, note) => {
+  const rules = [...withRules(`id: z.string(), v: ${schema}`), '--dates', 'dmy', '--decimal', 'comma']
+  for (const text of [`id;v\na;${v}\nb;${v}`, ['a', 'b'].map(id => JSON.stringify({ id, v })).join('\n')]) {
+    const { stored, reports } = await imported(text, ...rules)
+    expect(stored.map(row => row.v)).toEqual(expected === undefined ? [] : [expected, expected])
+    if (expected !== undefined) expect(Object.values(reports)).toEqual(note === undefined ? [] : [has(note)])
+  }
+})
+
 test('the fallback of a whole document replaces no row', async () => {
   const rules = withRules('id: z.string(), n: z.number()', '', '.catch(() => ({ id: crypto.randomUUID(), n: 0 }))')
   const expected = { status: 1, stored: [{ id: 'a', n: 5 }], reports: { 3: has('fallback') } }

@@ -256,7 +256,7 @@ const exceptions: readonly Exception[] = [
     to: /^src\/(api|assembly|collections|core-ports|database)\//,
     why: 'commands take the collections from the catalog; the file is loaded only for documents',
   },
-  ...['destination', 'fields', 'fit', 'trials'].map(name => ({
+  ...['destination', 'fields', 'fit', 'trials', 'validator'].map(name => ({
     from: `tools/cli/documents/${name}.ts`,
     to: /^src\/collections\/(format\/(layout|values)|schema\/validation)\.ts$/,
     why: 'an import runs schemas as a write does; the file is loaded only for documents',

@@ -159,7 +159,7 @@ export class ColumnReader {
       )
   }
 
-  private once(line: number, kind: string, text: string): void {
+  once(line: number, kind: string, text: string): void {
     if (this.noted.has(kind)) return
     this.noted.add(kind)
     this.note(line, text)

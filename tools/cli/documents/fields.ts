@@ -15,6 +15,8 @@ export interface Field {
   readonly meanings: Iterator<Result<unknown>, undefined>
   /** The field's meaning if it must have this type. */
   as(type: FieldType): Result<unknown>
+  /** Tells the user about the value, once for each column and kind. */
+  note(kind: string, predicate: string): void
   /** The fields within one of its meanings. */
   partsOf(meaning: unknown): readonly Field[]
 }
@@ -112,6 +114,7 @@ export const rowOf = (fields: readonly Field[]): Field => ({
   isCell: false,
   meanings: [is({})].values(),
   as: () => is({}),
+  note() {},
   partsOf: () => fields,
 })
 
@@ -171,6 +174,8 @@ export function fieldAt(
       if (type === 'date' && /^\d{13}$/.test(text)) return is(Number(text))
       return readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value))
     },
+    note: (kind, predicate) =>
+      reader.once(reading.line, kind, `${text || 'a value'} in "${nameOf(path)}" ${predicate}`),
     partsOf: meaning => partsOf(path, meaning, reading, own === 'string' ? writtenIn(text) : written),
   }
 }

@@ -11,8 +11,9 @@ import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
 import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type Field, isBlank, nameOf } from './fields.ts'
-import { Trials } from './trials.ts'
+import { fieldTypes } from '../import-input.ts'
+import { type Field, isBlank, nameOf, typeOf } from './fields.ts'
+import { Trials, twinsOf } from './trials.ts'
 import type { Validator } from './validator.ts'
 
 export interface Fitted {
@@ -71,9 +72,10 @@ class Choice {
     )
   }
 
-  /** Whether this output has all of the input. Defaults may have added fields. */
+  /** Whether this output has all of the input, perhaps trimmed. Defaults may have added fields. */
   isKeptIn(output: unknown): boolean {
     const { value, parts } = this
+    if (typeof value === 'string') return value === output || value.trim() === output
     if (!Array.isArray(value) && !isRecord(value)) return value === undefined || isDeepStrictEqual(value, output)
     return this.isShapedLike(output) && [...parts].every(([step, part]) => part.isKeptIn(fieldOf(output, step)))
   }
@@ -137,6 +139,9 @@ function dropped({ path }: Field): Refusal {
   return { path, message, isComplete: true }
 }
 
+const shown = (value: unknown): string => inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null })
+const folded = (value: unknown): string => shown(value).replace(/\s/g, '').toLowerCase()
+
 /** What a schema has changed in a row that it accepts. */
 class Losses {
   readonly refusals: Refusal[] = []
@@ -144,7 +149,7 @@ class Losses {
   readonly coerced = new Map<Choice, unknown>()
   private readonly schema: Validator
   private readonly row: Fitted
-  private shown: string | undefined
+  private text: string | undefined
 
   constructor(schema: Validator, row: Fitted) {
     this.schema = schema
@@ -165,6 +170,11 @@ class Losses {
         // A fallback may fill a missing value, and a transform may count a list or take a part.
         const isMerged = !hasPlace && typeof field.path.at(-1) === 'number'
         if (value === undefined || (isMerged && (await trials.isUnread()))) return undefined
+        const seemsValid =
+          hasPlace && (folded(choice.input) === folded(made) || this.schema.isValid?.(field.path, value))
+        const meanings = seemsValid && typeof value === 'string' ? fieldTypes.map(type => field.as(type)) : []
+        if (seemsValid && (await trials.isLike(...meanings.flatMap(one => (one.ok ? [one.value] : [])))))
+          return void field.note('fallback', `is stored as ${inspect(made)}, which is also the schema's fallback`)
         return void this.refusals.push(hasPlace || isMerged ? replaced(field, hasPlace, made) : dropped(field))
       }
       if (value === undefined || value === null || isBlank(value)) {
@@ -172,12 +182,18 @@ class Losses {
         if (await trials.isInvented()) this.refusals.push({ path: field.path, message })
         return undefined
       }
-      const type = isShaped && isRecord(value) ? undefined : await trials.conversion(field.isCell ? made : undefined)
-      if (type !== undefined) {
-        const meant = field.as(type)
+      const to = isShaped && isRecord(value) ? undefined : await trials.conversion(field.isCell ? made : undefined)
+      if (to !== undefined) {
+        const meant = field.as(to.type)
         if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
-        return void this.coerced.set(choice, meant.value)
+        const text = meant.value instanceof Date ? meant.value.toISOString() : String(meant.value)
+        return void this.coerced.set(choice, to.takesText ? text : meant.value)
       }
+      // A schema that checks the form of a text before it converts it takes no other spelling.
+      const isParsed = typeof value === 'string' && isDeepStrictEqual(twinsOf(value, typeOf(made))?.[0] ?? value, made)
+      const meant = isParsed ? field.as(typeOf(made)!) : undefined
+      if (meant?.ok && !isDeepStrictEqual(meant.value, made))
+        field.note('parsed', `is read by the schema as ${inspect(made)}, and not as ${inspect(meant.value)}`)
       if (!isShaped && (choice.parts.size === 0 || (await trials.takesAnything()))) return undefined
     }
     const within = isShaped ? (made as object) : {}
@@ -189,7 +205,7 @@ class Losses {
 
   /** Spares most rows a trial for each empty cell. */
   private get saysUndefined(): boolean {
-    this.shown ??= inspect(this.row.output, { depth: null, maxArrayLength: null })
-    return /undefined/i.test(this.shown)
+    this.text ??= shown(this.row.output)
+    return /undefined/i.test(this.text)
   }
 }

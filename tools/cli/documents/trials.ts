@@ -15,26 +15,33 @@ const marker = 'a trial of harmonydb import'
 const strange = [marker, new Map()]
 /** Longer lists are cut for a trial, because the time would grow with the square of the length. */
 const elementsMax = 16
+/** Chance explains a difference that so many pairs of runs repeat at most once in 4 ** 12 times. */
+const repeatsMax = 12
 
-/** What JavaScript makes of a value, and a text that only the same conversion makes equal to it. */
-function twinsOf(value: unknown, type: 'date' | 'number' | 'string'): readonly unknown[] | undefined {
+/** What JavaScript makes of a value, and texts that only the same conversion makes equal to it. */
+export function twinsOf(value: unknown, type: FieldType | undefined): readonly unknown[] | undefined {
   try {
     if (type === 'string') return [String(value)]
-    if (type === 'date') return [new Date(value as string), new Date(value as string).toISOString()]
-    const number = Number(value)
-    return Number.isNaN(number) ? undefined : [number, String(number).replace(/\d/, '0$&')]
+    const date = type === 'date' ? new Date(value as string) : undefined
+    if (date !== undefined) return [date, date.toISOString(), `+00${date.toISOString()}`]
+    const number = typeof value === 'string' && /^-?\d[\d.,]*$/.test(value) ? Number.parseFloat(value) : Number(value)
+    if (type !== 'number' || Number.isNaN(number)) return undefined
+    return [number, String(number).replace(/\d/, '0$&'), `${number}${Number.isInteger(number) ? '.' : ''}0`]
   } catch {
     return undefined
   }
 }
 
-/** Ignores the places where two runs of `first` differ, such as a random id or the time. */
-function agrees(first: unknown, again: unknown, other: unknown): boolean {
-  if (isDeepStrictEqual(first, again)) return isDeepStrictEqual(first, other)
-  if (!isRecord(first) && !Array.isArray(first)) return true
-  const steps = Object.keys({ ...first, ...(other as object) })
-  return steps.every(step => agrees(fieldOf(first, step), fieldOf(again, step), fieldOf(other, step)))
+/** The innermost places where two results differ. */
+function differences(one: unknown, other: unknown, path: Path = []): Path[] {
+  if (isDeepStrictEqual(one, other)) return []
+  if (!(isRecord(one) && isRecord(other)) && !(Array.isArray(one) && Array.isArray(other))) return [path]
+  return Object.keys({ ...one, ...other }).flatMap(step =>
+    differences(fieldOf(one, step), fieldOf(other, step), [...path, Array.isArray(one) ? Number(step) : step]),
+  )
 }
+
+const overlap = (one: Path, other: Path): boolean => one.every((step, at) => step === (other[at] ?? step))
 
 /** Of each long list, one element stays: that on the path, or the first. */
 function cut(value: unknown, [step, ...rest]: Path): unknown {
@@ -89,17 +96,22 @@ export class Trials {
    * The other type that the schema converts the value to.
    * @param result A schema that makes the same of its own result converts too, as by `parseFloat`.
    */
-  async conversion(result: unknown): Promise<FieldType | undefined> {
+  async conversion(result: unknown): Promise<{ type: FieldType; takesText?: true } | undefined> {
     const own = typeOf(this.value)
     if (own === 'boolean' && (await this.isLike(strange))) return undefined
     for (const type of ['date', 'number', 'string'] as const) {
       const twins = type === 'string' && own === type ? undefined : twinsOf(this.value, type)
+      if (twins === undefined) continue
       // A schema may take one value in place of a list, but only a conversion unwraps two lists.
-      if (twins !== undefined && (await this.isLike(...twins, ...(own === 'json' ? [[[twins.at(-1)]]] : []))))
-        return type === own ? undefined : type
+      if (await this.isLike(...twins.slice(0, 2), ...(own === 'json' ? [[[twins[1] ?? twins[0]]]] : [])))
+        return type === own ? undefined : { type }
+      // A transform that makes the same of most texts converts nothing.
+      const unlike = type === 'date' ? '1234-05-06' : `${Number(twins[0]) + 1}`
+      if (own === 'string' && (await this.isLike(...twins.slice(1))) && !(await this.isLike(unlike)))
+        return { type, takesText: true }
     }
     const type = typeOf(result)
-    return type !== undefined && type !== own && type !== 'json' && (await this.isLike(result)) ? type : undefined
+    return type !== undefined && type !== own && type !== 'json' && (await this.isLike(result)) ? { type } : undefined
   }
 
   /** Whether the schema passes a value on without a look at its fields. */
@@ -113,15 +125,27 @@ export class Trials {
     return this.isLike(false, 1, new Date(0))
   }
 
-  private async isLike(...others: unknown[]): Promise<boolean> {
+  async isLike(...others: unknown[]): Promise<boolean> {
     for (const other of others) if (!(await this.areAlike(this.value, other))) return false
     return true
   }
 
+  /** Ignores what the schema draws, such as a random default or the time. */
   private async areAlike(one: unknown, other: unknown): Promise<boolean> {
     const [first, second] = [await this.outputOf(one), await this.outputOf(other)]
     if (first === undefined || second === undefined) return false
-    return isDeepStrictEqual(first, second) || agrees(first, await this.run(one), second)
+    let places = differences(first, second)
+    const isOwn = places.some(place => overlap(place, this.path))
+    // A field that keeps its place shows its effect there, so the added fields do not matter.
+    if (valueAt(first, this.path) !== undefined)
+      places = places.filter(place => overlap(place, this.path) || valueAt(this.input, place) !== undefined)
+    // Otherwise only repeats tell a default from a field that is computed from this one.
+    for (let left = isOwn ? 1 : repeatsMax; left > 0 && places.length > 0; left--) {
+      const drawn = differences(first, (await this.run(one)) ?? first)
+      if (!isOwn) drawn.push(...differences(second, (await this.run(other)) ?? second))
+      places = places.filter(place => !drawn.some(varied => overlap(place, varied)))
+    }
+    return places.length === 0
   }
 
   /** Undefined: the schema refuses the row with this value. */
