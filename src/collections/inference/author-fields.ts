@@ -9,7 +9,7 @@ import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, type Path } from '../format/values.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
-import type { Stripped } from './former-fields.ts'
+import type { Stripped } from './former-document.ts'
 import { loadOverMigration } from './loaded.ts'
 import { missingIn } from './unknown-fields.ts'
 

@@ -17,7 +17,6 @@ const repeats = 12
 /** Limits the runs, so that a draft from a guest cannot stall its host. */
 const runsMax = 2000
 const literalsMax = 24
-const numbersMax = 8
 
 export interface Sample {
   readonly input: Fields
@@ -32,8 +31,6 @@ export class Probes {
   readonly source: string
   /** The texts in the source. Only these show that a field is compared, as in `unit === 'cent'`. */
   readonly literals: readonly string[]
-  /** The numbers in the source, for the same reason. */
-  readonly numbers: readonly number[]
   private readonly from: number
   private runs = 0
 
@@ -43,7 +40,6 @@ export class Probes {
     this.source = String(definition.migrate)
     const texts = Array.from(this.source.matchAll(/(['"`])([^'"`]*)\1/g), match => match[2]!)
     this.literals = [...new Set(texts)].slice(0, literalsMax)
-    this.numbers = [...new Set(this.source.match(/\b\d+\b/g))].slice(0, numbersMax).map(Number)
   }
 
   refusal(why: string): HarmonyError {

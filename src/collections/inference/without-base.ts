@@ -15,23 +15,15 @@ export const undetermined = 'cannot be migrated without the rest of the former d
 
 /**
  * Returns the change with values for the other fields that `migrate` reads.
- * @param isAbsent Whether the former document is known to lack a field.
  * @throws VALIDATION
  */
-export async function completed(
-  probes: Probes,
-  change: Fields,
-  current: Fields,
-  isAbsent = (_: string) => false,
-): Promise<Fields> {
+export async function completed(probes: Probes, change: Fields, current: Fields): Promise<Fields> {
   const { key } = probes.definition
   const named = { ...change, [key]: current[key] }
   for (const known of [current, {}]) {
     for (const placeholder of placeholders) {
       const read = new Map<string, unknown>()
-      const result = await probes.run(named, name =>
-        isAbsent(name) ? undefined : read.set(name, fieldOf(known, name) ?? placeholder).get(name),
-      )
+      const result = await probes.run(named, name => read.set(name, fieldOf(known, name) ?? placeholder).get(name))
       if (result === undefined) continue
       // A spread passes these on, and later steps may read them from the copy.
       const others = Object.entries(current).filter(([name]) => !Object.hasOwn(result, name))

@@ -15,11 +15,11 @@ interface Case {
 }
 
 /** Returns the document, and whether the write was refused. Another user may write first. */
-async function outcomeOf({ before, after, migrate, stored }: Case, change: Row, other?: Row) {
+async function outcomeOf({ before, after, migrate, stored }: Case, change: Row, other?: Row, isMutator = !other) {
   const start = await offlineDevice(rowsWith(before), { set: (tx, row: Row) => tx.collections.rows.update('a', row) })
   const { db } = await start()
   await db.collections.rows.put({ id: 'a', ...stored })
-  await (other ? db.draft.rows.update('a', change) : db.mutate.set(change)).kept
+  await (isMutator ? db.mutate.set(change) : db.draft.rows.update('a', change)).kept
   await db.close()
   const release = rowsWith(after, { version: 2, migrate })
   const between = await start(box => Object.assign(box, { drafts: async () => [] }), release)
@@ -95,6 +95,109 @@ test.each<[string, Case, Row, Row]>([
   ['a flag that hides the lost one', state, { muted: true, state: 'off' }, { state: 'off' }],
 ])('D29 a mutator commits: %s', async (_, given, change, row) => {
   expect(await outcomeOf(given, change)).toEqual(row)
+})
+
+const [closed, rich] = ['closed', 'rich']
+const isClosed = ({ status }: Row) => status === closed
+const textOf = ({ kind, html, plain }: Row) => (kind === rich ? html : plain)
+const task = (migrate: Case['migrate'], status = closed) => over({ status }, 'done', migrate)
+const compared: Case['migrate'] = ({ status, ...rest }) => ({ ...rest, done: status === closed })
+const page = (migrate: Case['migrate']) => over({ kind: rich, html: 'a', plain: '' }, 'text', migrate)
+const step = (old: Row) => ({ ...old, done: isClosed(old) })
+
+test.each<[string, Case, Row]>([
+  ['a value that it no longer has', task(compared), { status: 'open' }],
+  ['a value that it gets', task(compared, 'open'), { status: closed }],
+  ['in another function', task(old => ({ ...old, done: isClosed(old) })), { status: 'open' }],
+  ['in a later step', task(old => step({ ...old })), { status: 'open' }],
+  ['for an optional field', task(({ id, status }) => ({ id, ...(status === closed && { done: 1 }) })), { status: '' }],
+  [
+    'beside a comparison with a literal',
+    over({ status: closed }, 'done late', old => ({ ...compared(old), late: old['status'] === 'late' })),
+    { status: 'open' },
+  ],
+  ['of a lost field', page(({ id, kind, html, plain }) => ({ id, text: kind === rich ? html : plain })), { html: 'b' }],
+  ['of a lost field in another function', page(old => ({ id: old.id, text: textOf(old) })), { html: 'b' }],
+  [
+    'of a lost field, for a field that stays',
+    over({ kind: rich, html: 'a', text: '' }, 'text', ({ id, kind, html, text }) => ({
+      id,
+      text: kind === rich ? html : text,
+    })),
+    { html: 'b' },
+  ],
+  [
+    'of both fields',
+    over({ kind: rich, status: 'open' }, 'done', ({ id, kind, status }) => ({
+      id,
+      done: kind === rich && status === closed,
+    })),
+    { status: closed },
+  ],
+])('D29 a mutator is refused over a comparison with a constant: %s', async (_, given, change) => {
+  expect(await outcomeOf(given, change)).toBe('VALIDATION')
+})
+
+test('D29 a mutator commits what it has converted for a comparison with a constant', async () => {
+  expect(await outcomeOf(task(compared), { status: 'open', done: false })).toEqual({ done: false })
+})
+
+test('D29 a document in which migrate ignores a field says nothing about the next', async () => {
+  const start = await offlineDevice(rowsWith(declaring('kind', 'status')), {
+    async reopen(tx) {
+      for (const id of ['note', 'task']) await tx.collections.rows.update(id, { status: 'open' } as Row)
+    },
+  })
+  const { db } = await start()
+  await db.collections.rows.putMany(['note', 'task'].map(id => ({ id, kind: id, status: 'done' })))
+  await db.mutate.reopen().kept
+  await db.close()
+  const migrate = ({ id, kind, status }: Row) => ({ id, kind, done: kind === 'task' && status === 'done' })
+  const { db: newer, connect } = await start(undefined, rowsWith(declaring('kind', 'done'), { version: 2, migrate }))
+  const [draft] = await newer.drafts.ready
+  connect()
+  await Promise.allSettled([draft!.committed])
+  expect(newer.drafts.current![0]?.code).toBe('VALIDATION')
+})
+
+const sold = { text: 'a', seen: false, name: 'https://a.example/', price: 2, size: 'big' }
+const parser = z.object({
+  id: z.string(),
+  text: z.string(),
+  seen: z.boolean(),
+  name: z.string(),
+  price: z.number(),
+  size: z.enum(['big', 'small']),
+})
+
+test.each<[string, Case['migrate']]>([
+  ['calls methods of two types', old => ({ ...old, label: `${(old['name'] as string).trim()}${old.price.toFixed()}` })],
+  ['parses a URL', ({ seen: _, name, ...rest }) => ({ ...rest, label: new URL(name as string).host })],
+  ['clones its input', old => ({ ...structuredClone(old), label: old.price })],
+  [
+    'parses its input',
+    old => {
+      const { id, text, name, price, size } = parser.parse(old)
+      return { id, text, label: `${name} ${price} ${size}` }
+    },
+  ],
+  ['adds a constant', old => ({ ...old, label: 'none' })],
+  ['adds a random value', old => ({ ...old, label: Math.random() })],
+  ['compares another field with a constant', ({ size, ...rest }) => ({ ...rest, label: size === rich })],
+  ['leaves the new field out', old => old],
+])('D29 a dropped field commits beside an edited new one, if migrate %s', async (_, migrate) => {
+  const outcome = await outcomeOf(over(sold, 'text label', migrate), { text: 'b', seen: true }, { label: 'own' }, true)
+  expect(outcome).toEqual({ text: 'b', label: 'own' })
+})
+
+test('D29 a mutator commits elements that lose one field and get another', async () => {
+  const listing = (fields: object) => z.object({ id: z.string(), list: z.array(z.object({ ...fields })) })
+  const counted = (old: Old) => ({ ...old, list: (old['list'] as Row[]).map(one => ({ ...one, count: 1 })) })
+  const [before, after] = [listing({ note: z.string() }), listing({ count: z.number().default(1) })]
+  for (const migrate of [counted, (old: Old) => counted(old)])
+    expect(await outcomeOf({ before, after, migrate, stored: { list: [] } }, { list: [{ note: '' }] })).toEqual({
+      list: [{ count: 1 }],
+    })
 })
 
 test('D29 a mutator commits a long list whose elements have a dropped field', async () => {
