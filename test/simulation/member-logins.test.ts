@@ -1,10 +1,15 @@
 /** Logins that are slow, fail for a moment, expire, or name another user, in virtual time. */
 import { expect, it } from 'vitest'
+import { createMemoryDirectory } from '../../platform/memory/directory.ts'
 import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
+import { seededRandom } from '../../src/base/random.ts'
 import { pause } from '../../src/core-ports/pause.ts'
 import type { Backend } from '../../src/core-ports/ports.ts'
-import type { Device, GuestCoreOptions } from '../../src/sync/client/guest-core.ts'
+import { openDrafts } from '../../src/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../src/drafts/outbox/file-outbox.ts'
+import type { Device, GuestCore, GuestCoreOptions } from '../../src/sync/client/guest-core.ts'
+import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
@@ -13,7 +18,7 @@ import { GuestWorld } from './guest-world.ts'
 const local = { consistency: 'local' } as const
 const userOf = (db: Database) => db.cluster.status().guest?.id
 
-async function scene() {
+async function scene(more: Partial<Rules> = {}) {
   const cluster = simulate('logins')
   const [host, phone] = [cluster.peer('host'), cluster.peer('phone')]
   await host.open()
@@ -26,7 +31,8 @@ async function scene() {
       return { sub: sub!, expiresMs: Number(expiresMs), claims: { role } }
     },
     access: who => (who.id.startsWith('token:') && who.claims.role !== 'viewer' ? 'member' : 'guest'),
-    calls: { role: (tx: Transaction) => tx.who.claims.role },
+    calls: { role: (tx: Transaction) => tx.who.claims.role, id: (tx: Transaction) => tx.who.id },
+    ...more,
   }
   await cluster.run(world.serve(host, rules))
   await cluster.run(host.db.put('note', 'hello'))
@@ -53,9 +59,11 @@ async function scene() {
   return { cluster, world, host, clock, seen, enter, forMinute, sleep: (ms: number) => pause(clock, ms) }
 }
 
-const story = (title: string, run: (given: Awaited<ReturnType<typeof scene>>) => Promise<void>): void =>
+type Scene = Awaited<ReturnType<typeof scene>>
+
+const story = (title: string, run: (given: Scene) => Promise<void>, rules?: Partial<Rules>): void =>
   it(title, async () => {
-    const made = await scene()
+    const made = await scene(rules)
     await made.cluster.run(() => run(made), 600_000)
   })
 
@@ -175,3 +183,64 @@ story('a renewal does not lift a block', async ({ enter, sleep, forMinute, host 
   await sleep(60_000)
   await expect(db.get('note')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
+
+/** A tab whose token changes while it stays open. */
+async function forgottenTab({ enter, world, sleep }: Scene, token: string | null, hasDrafts = true) {
+  const db = await enter(() => token)
+  const { core } = db as unknown as { readonly core: GuestCore }
+  const random = seededRandom('outbox')
+  const outbox = await openFileOutbox(createMemoryDirectory(), random)
+  if (hasDrafts) await openDrafts(db, { core, outbox, mutators: {}, random, elsewhere: draftsOf(core) })
+  const errors: string[] = []
+  core.events(event => void (event.type === 'error' && errors.push(event.error.code)))
+  const reconnectAs = (user: string | null): Promise<void> => {
+    token = user
+    world.cut()
+    return sleep(20_000)
+  }
+  return { db, errors, reconnectAs }
+}
+
+story('a database with drafts writes nothing as another user, and reports that once', async given => {
+  const { db, errors, reconnectAs } = await forgottenTab(given, 'ada')
+  await reconnectAs('eve')
+  await reconnectAs('eve')
+  const writes = [() => db.call.id!(), () => db.put('note', 'x'), () => db.transaction(tx => tx.put('note', 'x'))]
+  for (const write of writes)
+    await expect(write()).rejects.toMatchObject({ code: 'UNAUTHORIZED', maybeCommitted: false })
+  expect([errors, await given.host.db.get('note')]).toEqual([['UNAUTHORIZED'], 'hello'])
+  await reconnectAs('ada')
+  expect([await db.call.id!(), errors]).toEqual(['token:ada', ['UNAUTHORIZED']])
+})
+
+for (const [title, first, next, hasDrafts, id] of [
+  ['a user who has signed out calls as a visitor', 'ada', null, true, /^visitor:/],
+  ['a visitor who has signed in calls as that user', null, 'ada', true, /^token:ada/],
+  ['a database without drafts follows its token', 'ada', 'eve', false, /^token:eve/],
+] as const) {
+  story(title, async given => {
+    const { db, errors, reconnectAs } = await forgottenTab(given, first, hasDrafts)
+    await reconnectAs(next)
+    expect(await db.call.id!()).toMatch(id)
+    expect(errors).toEqual(hasDrafts ? ['UNAUTHORIZED'] : [])
+  })
+}
+
+story(
+  'live results of a member are back with the session, also those that have lost their listener',
+  async given => {
+    const { db, reconnectAs } = await forgottenTab(given, 'ada')
+    const note = (name: string) => db.live([name], state => state.get('note'))
+    const [kept, dropped] = [note('kept'), note('dropped')]
+    kept.subscribe(() => {})
+    const stop = dropped.subscribe(() => {})
+    await dropped.ready
+    await reconnectAs(null)
+    expect([kept.error, dropped.error]).toMatchObject([{ code: 'FORBIDDEN' }, { code: 'FORBIDDEN' }])
+    stop()
+    await reconnectAs('ada')
+    expect([kept.current, kept.error, note('dropped').error]).toEqual(['hello', undefined, undefined])
+    expect(await note('dropped').ready).toBe('hello')
+  },
+  { access: who => who.id.startsWith('token:') && 'member' },
+)

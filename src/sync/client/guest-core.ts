@@ -20,6 +20,7 @@ import { guestStatus } from './guest-status.ts'
 import { HostLink, type HostLinkOptions } from './host-link.ts'
 import { HostSource } from './host-source.ts'
 import { callMs, HostWrites } from './host-writes.ts'
+import { otherUser } from './link-errors.ts'
 import { accessOf, exclusionOf } from './machine.ts'
 import { MemberMerging } from './member-merging.ts'
 import type { Opener } from './opener.ts'
@@ -52,6 +53,8 @@ export class GuestCore implements Backend {
   readonly visitor: string
   /** The URL of the room. */
   readonly address: string
+  /** The user of the outbox. A database without drafts has none, and follows its token. */
+  owner: string | undefined
   readonly declaration = new Declaration()
   readonly calls: HostCalls = {
     functions: directCalls(this, (call, timeoutMs) => this.writes.invoke(call, timeoutMs)),
@@ -82,9 +85,11 @@ export class GuestCore implements Backend {
     this.address = options.address.url
     const link: HostLink = new HostLink(options, {
       onChange: () => this.replicaDriver.refresh(),
-      onOnline: ({ rights }) => {
+      onOnline: ({ rights, id }, former) => {
         this.host.seeRights(rights)
         this.declaration.send(link)
+        // The machine reports another user at the first connection.
+        if (link.connectionId > 1 && id !== former?.id && id !== (this.owner ?? id)) onError(otherUser())
       },
       onError,
       onProgress: () => device?.onProgress?.(),
@@ -157,6 +162,14 @@ export class GuestCore implements Backend {
   who(): Who {
     const { id = visitorName(this.visitor), claims = {}, about } = this.link.last ?? {}
     return about?.room === undefined ? { id, claims } : { id, claims, room: about.room }
+  }
+
+  /** A visitor may sign in, and a user may become a visitor. But no user writes as another one. */
+  assertWriter(): void {
+    const visitor = visitorName(this.visitor)
+    const { owner = visitor } = this
+    if (owner === visitor) return
+    if (this.opener.named === 'other' || ![owner, visitor].includes(this.who().id)) throw otherUser()
   }
 
   get opener(): Opener {

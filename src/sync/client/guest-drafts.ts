@@ -33,6 +33,7 @@ const unconfirmed = (): HarmonyError =>
 
 export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewhere {
   const owner = core.who().id
+  core.owner = owner
 
   // The outbox belongs to one user. Its drafts wait until that user has signed in again.
   const isOwner = (): boolean => core.who().id === owner && core.opener.named !== 'other'

@@ -55,7 +55,7 @@ export interface LinkEvents {
   /** Called when the state of the connection, the identity or the replica changes. */
   onChange(): void
   /** Called before a new connection gets the waiting requests. */
-  onOnline(host: Host): void
+  onOnline(host: Host, former: Host | undefined): void
   /** A part of a transfer has arrived, at either end. */
   onProgress?(): void
   onError(error: HarmonyError): void
@@ -373,7 +373,7 @@ export class HostLink implements RequestsLink {
     }
     run.startVersion ??= host.version
     this.silence.start()
-    this.events.onOnline(host)
+    this.events.onOnline(host, former)
     this.requests.resume()
   }
 

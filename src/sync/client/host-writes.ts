@@ -34,6 +34,8 @@ export interface Writer {
   readonly clock: Backend['clock']
   readonly declaration: Declaration
   who(): Who
+  /** @throws UNAUTHORIZED if the database belongs to another user than the present one. */
+  assertWriter(): void
   /** Resolves when all reads see this write. @throws TIMEOUT, CLOSED */
   untilReadable(version: number, timeoutMs?: number): Promise<void>
 }
@@ -159,6 +161,7 @@ export class HostWrites {
     readIn: (() => string) | undefined,
     request: Numbered,
   ): Promise<Written> {
+    this.writer.assertWriter()
     const endMs = this.link.timeouts.now() + timeoutMs
     const { id } = this.writer.who()
     const leave = await this.direct.enter(bytes)
