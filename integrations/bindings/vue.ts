@@ -7,7 +7,6 @@ import {
   type MaybeRefOrGetter,
   onActivated,
   onDeactivated,
-  onScopeDispose,
   type ShallowRef,
   shallowRef,
   toValue,
@@ -103,22 +102,28 @@ export function useLive<T>(
  * while `key` is `undefined` or `null`.
  */
 export function useValue<V = unknown>(
-  db: LiveSource,
+  db: MaybeRefOrGetter<LiveSource>,
   key: MaybeRefOrGetter<Key | undefined | null>,
   options?: LiveOptions,
 ): Readonly<ShallowRef<V | undefined>> {
-  return useLive(() => liveValueIfAny<V>(db, toValue(key)), options)
+  return useLive(() => liveValueIfAny<V>(toValue(db), toValue(key)), options)
 }
 
 /** Returns a ref of the state of the connection and the members. */
-export function useCluster(db: { readonly cluster: ViewedCluster }): Readonly<ShallowRef<ClusterView>> {
-  const { current, subscribe } = clusterStoreOf(db.cluster)
-  const view = shallowRef(current())
+export function useCluster(
+  db: MaybeRefOrGetter<{ readonly cluster: ViewedCluster }>,
+): Readonly<ShallowRef<ClusterView>> {
+  const store = () => clusterStoreOf(toValue(db).cluster)
+  const view = shallowRef(store().current())
   if (isRenderedOnServer()) return view
-  const stop = subscribe(() => {
-    view.value = current()
-  })
-  if (getCurrentScope() !== undefined) onScopeDispose(stop)
+  watch(
+    store,
+    ({ current, subscribe }, _, onCleanup) => {
+      onCleanup(subscribe(() => (view.value = current())))
+      view.value = current()
+    },
+    { immediate: true },
+  )
   return view
 }
 
@@ -129,24 +134,28 @@ export function useCluster(db: { readonly cluster: ViewedCluster }): Readonly<Sh
  * hides the component.
  */
 export function usePresence<S = PresenceState>(
-  db: PresenceSource,
+  db: MaybeRefOrGetter<PresenceSource>,
   state?: MaybeRefOrGetter<S | null>,
 ): Readonly<ShallowRef<readonly PresenceEntry<S>[]>> {
   const list = shallowRef<readonly PresenceEntry<S>[]>(noEntries)
   if (isRenderedOnServer()) return list
-  const stop = db.presence.live<S>().subscribe(entries => {
-    list.value = entries ?? noEntries
-  })
-  if (state !== undefined) {
-    const isActive = activityOfComponent()
-    // Encoding reads every field, so a change deep within a reactive object counts, too.
-    watchEffect(() => (isActive.value ? publish(db, list, toValue(state)) : unpublish(db, list)))
-  }
-  if (getCurrentScope() === undefined) return list
-  onScopeDispose(() => {
-    stop()
-    unpublish(db, list)
-  })
+  watch(
+    () => toValue(db).presence,
+    (presence, _, onCleanup) => {
+      const stop = presence.live<S>().subscribe(entries => {
+        list.value = entries ?? noEntries
+      })
+      onCleanup(() => {
+        stop()
+        unpublish({ presence }, list)
+      })
+    },
+    { immediate: true },
+  )
+  if (state === undefined) return list
+  const isActive = activityOfComponent()
+  // Encoding reads every field, so a change deep within a reactive object counts, too.
+  watchEffect(() => (isActive.value ? publish(toValue(db), list, toValue(state)) : unpublish(toValue(db), list)))
   return list
 }
 

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createRenderer, effectScope, h, KeepAlive, nextTick, reactive, ref, Suspense, shallowRef } from 'vue'
 import { z } from 'zod'
-import { useDatabase, useLive, usePresence } from '../../../integrations/bindings/vue.ts'
+import { useCluster, useDatabase, useLive, usePresence, useValue } from '../../../integrations/bindings/vue.ts'
 import { open } from '../../../platform/node/entry.ts'
 import { collection } from '../../../src/collections/define.ts'
 
@@ -164,4 +164,24 @@ it('a reactive Set or Map is stored as the plain one', async () => {
   expect([await db.get('form'), (await db.collections.notes.get('a'))?.any]).toEqual([plain, plain])
   class Tags extends Set {}
   await expect(db.put('form', new Tags())).rejects.toThrow('copy it with new Set()')
+})
+
+it.each(['ref', 'getter'])('hooks follow a database in a %s', async kind => {
+  await using other = await open({ name: 'other', storage: 'memory', collections: { notes }, offline: true })
+  await db.put('name', 'first')
+  await other.put('name', 'second')
+  const chosen = shallowRef(db)
+  const given = kind === 'ref' ? chosen : () => chosen.value
+  const [name, cluster, tabs] = scope.run(
+    () => [useValue(given, 'name'), useCluster(given), usePresence(given, 'here')] as const,
+  )!
+  const shown = () => [name.value, cluster.value.members, tabs.value.map(({ state }) => state)]
+  const present = () => Promise.all([db, other].map(async one => (await one.presence.live().ready).length))
+  await expect.poll(shown).toEqual(['first', db.cluster.members(), ['here']])
+  expect(other.cluster.members()).not.toEqual(db.cluster.members())
+  chosen.value = other
+  await expect.poll(shown).toEqual(['second', other.cluster.members(), ['here']])
+  await expect.poll(present).toEqual([0, 1])
+  scope.stop()
+  await expect.poll(present).toEqual([0, 0])
 })
