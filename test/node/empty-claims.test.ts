@@ -164,18 +164,73 @@ test('a call runs again only for an empty claim that it has read, in its own sta
   expect(await host.db.get('n')).toBe(2)
 })
 
-test('the name decides if a schema accepts no other value, and a bound counts as a lookup', async () => {
-  const strict = z.object({ team: z.email().nullable() })
-  const count = (tx: Transaction, query: object) => filesIn(tx).count!(query)
-  const calls = {
-    named: (tx: Transaction) => count(tx, { where: strict.parse(tx.who.claims) }),
-    meant: (tx: Transaction) => count(tx, strict.parse(tx.who.claims) && { where: { team: { eq: null } } }),
-    bound: (tx: Transaction) => count(tx, { index: 'byTeam', startsWith: tx.who.claims.org }),
+const count = (tx: Transaction, query: object) => filesIn(tx).count!(query)
+const inTeam = (tx: Transaction, team: unknown) => count(tx, { where: { team } })
+const parsed = (tx: Transaction, name: string, type: z.ZodType) => type.nullable().parse(tx.who.claims[name])
+const fixed = z.enum(['x'])
+
+test('a call fails on evidence or by the name, and warns once where neither decides', async () => {
+  const calls: Record<string, Record<string, (tx: Transaction) => unknown>> = {
+    fails: {
+      number: tx => inTeam(tx, parsed(tx, 'org', z.number())),
+      address: tx => inTeam(tx, parsed(tx, 'org', z.email())),
+      url: tx => inTeam(tx, parsed(tx, 'org', z.url())),
+      named: tx => inTeam(tx, parsed(tx, 'team', fixed)),
+      spelling: tx => inTeam(tx, parsed(tx, 'Te_am', fixed)),
+      bound: tx => count(tx, { index: 'byTeam', startsWith: tx.who.claims.blank }),
+      fallbackElsewhere: tx => Promise.all([tx.put('k', tx.who.claims.org ?? null), inTeam(tx, tx.who.claims.org)]),
+      otherTested: tx => tx.who.claims.team === null && inTeam(tx, tx.who.claims.org),
+    },
+    runs: {
+      eq: tx => parsed(tx, 'team', fixed) ?? inTeam(tx, { eq: null }),
+      branch: tx => (tx.who.claims.team === null ? inTeam(tx, null) : inTeam(tx, tx.who.claims.team)),
+      parsedBranch: async tx => {
+        const team = parsed(tx, 'team', z.string())
+        await tx.get('k')
+        return team ? count(tx, { index: 'byTeam', eq: [team] }) : inTeam(tx, null)
+      },
+      many: tx => z.record(z.string(), z.string().nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
+    },
+    warns: {
+      unknown: tx => inTeam(tx, parsed(tx, 'org', fixed)),
+      fallback: tx => inTeam(tx, schema.parse(tx.who.claims).org ?? null),
+      tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
+    },
   }
-  const { host } = await start({ calls })
-  const call = Object((await host.as('app:eve', { claims: { team: null, org: '' } })).call)
-  for (const name of ['named', 'bound']) await expect(call[name](), name).rejects.toMatchObject({ code: 'REFUSED' })
-  expect(await call.meant()).toBe(1)
+  const { host, errors } = await start({ calls: Object.assign({}, ...Object.values(calls)) })
+  const many = Object.fromEntries(Array.from({ length: 17 }, (_, n) => [`c${n}`, null]))
+  const { call } = await host.as('app:eve', {
+    claims: { ...claimsWith(null), team: null, Te_am: null, blank: '', many },
+  })
+  const reports = { fails: ['lacks the claim', 'lacks the claim'], runs: [], warns: ['WARNING'] }
+  for (const [outcome, texts] of Object.entries(reports))
+    for (const name of Object.keys(calls[outcome]!)) {
+      for (const _ of [1, 2])
+        expect.soft(await Object(call)[name]().catch(Object), name).toEqual(outcome === 'fails' ? expect.any(Error) : 1)
+      expect.soft(errors.splice(0), name).toEqual(texts.map(text => expect.stringContaining(text)))
+    }
+})
+
+test.each<(who: Who) => object[]>([
+  who => [{ files: { byTeam: [schema.parse(who.claims).org ?? null] } }],
+  ({ claims }) => [{ files: { byTeam: claims.org === null ? [null] : [claims.org] } }],
+])('a scope opens if its rule has a case for the empty claim (%#)', async read => {
+  const { host } = await start({ read })
+  expect(await filesIn(await host.as('app:eve', { claims: claimsWith(null) })).get!('a')).toEqual(stored[0])
+})
+
+test('a further run that never ends fails neither a call nor a rule', async () => {
+  const look = async (state: unknown, { claims }: Who) => {
+    if (claims.org !== null) await new Promise(() => {})
+    return (await inTeam(state as Transaction, null)) === 1
+  }
+  const { host } = await start({
+    guests: { limits: { ruleMs: 400 } },
+    write: { all: { prefix: [], allow: (who: Who, _: unknown, read: unknown) => look(read, who) } },
+    calls: { look: (tx: Transaction) => look(tx, tx.who) },
+  })
+  const db = await host.as('app:eve', { claims: { org: null } })
+  await Promise.all([db.put('a', 1), Object(db.call).look()])
 })
 
 test('the claims of a rule are deeply equal to their plain form', async () => {

@@ -10,11 +10,14 @@
  *      it passes one to a lookup or a scope, except beside the user's id (`empty-claims.ts`).
  */
 import type { Who } from '../../api/types.ts'
+import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { isRecord } from '../../collections/format/values.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
-import { Places, passedClaim, viewOf, withEmpty } from './empty-claims.ts'
+import { ForGuest, isTransient } from '../protocol/errors.ts'
+import { callSite } from './call-site.ts'
+import { Places, type Probe, passedClaim, viewOf, withEmpty } from './empty-claims.ts'
 import { isEmpty, isNamed, lookupsInScopes, type Operand, operandsOf } from './operands.ts'
 import type { RulesHost } from './rules.ts'
 
@@ -25,12 +28,25 @@ export interface GuardHost extends RulesHost {
 /** Runs the app's code again without any effect, and shows its lookups to `guard`. */
 type Again = (who: Who, guard: ClaimGuard) => Promise<unknown>
 
+/** One run of a rule or a call. */
+interface Run<T> {
+  /** The app's function, for its source text. */
+  readonly source: unknown
+  readonly code: (who: Who) => Promise<T>
+  readonly again: Again
+  /** Limits the time of the real run. */
+  readonly timed: (work: () => Promise<T>) => Promise<T>
+}
+
+/** A user may choose some claims, and must not cause any number of further runs. */
+const probesMax = 32
+
 /** `await`, `JSON.stringify` and `console.log` look for these in any object. */
 const probed: ReadonlySet<string> = new Set(['then', 'toJSON', 'href', '0'])
 /** These give `undefined` as the element of an empty list. `includes` and `length` do not. */
 const picking: ReadonlySet<string | symbol> = new Set(['0', 'at', 'find', Symbol.iterator])
 const [copied, cloned] = ['the rule has copied or listed the claims', 'the rule has cloned the claims']
-/** The functions that have had their warning. All rooms of a host share its rules. */
+/** The warnings that each function has had. All rooms of a host share its rules. */
 const warned = new WeakMap<object, Set<string>>()
 
 /** For one run of a rule or a call. */
@@ -58,25 +74,31 @@ export class ClaimGuard {
   }
 
   /** Runs the app's code, which cannot hide a failure by catching it. */
-  async run<T>(who: Who, code: (who: Who) => T | Promise<T>, again: Again): Promise<T> {
+  async run<T>(who: Who, run: Run<T>): Promise<T> {
     this.userId = who.id
+    const work = () =>
+      run.code(this.watchedUser(who)).catch(error => {
+        // `structuredClone` refuses the proxies that notice a copy, so the rule runs without them.
+        if (this.isCall || Object(error).name !== 'DataCloneError') throw error
+        this.unseen = cloned
+        this.places.clear()
+        return run.code(this.watchedUser(who))
+      })
+    let isLate = false
     try {
-      return await code(this.watchedUser(who))
+      return await run.timed(work)
     } catch (error) {
-      // `structuredClone` refuses the proxies that notice a copy, so the rule runs without them.
-      if (this.isCall || Object(error).name !== 'DataCloneError') throw error
-      this.unseen = cloned
-      this.places.clear()
-      return await code(this.watchedUser(who))
+      isLate = error instanceof ForGuest
+      throw error
     } finally {
-      if (this.places.size > 0) await this.probe(who, again)
+      if (!isLate && this.places.size > 0) await this.probe(who, run)
       this.assertNotFailed()
     }
   }
 
   /** Call it before each lookup. @throws TypeError, which only the operator sees. */
   check(lookup: Lookup, collection?: string): void {
-    const operands = this.collected(lookup, collection)
+    const operands = this.collected(lookup, collection, this.isCollecting ? callSite() : '')
     // A write by query refuses an `undefined` itself.
     if (this.isProbe || 'isWrite' in lookup) return
     for (const operand of operands) {
@@ -85,7 +107,7 @@ export class ClaimGuard {
       const claim = [...this.lacking].findLast(name => !this.isCall || isNamed(operand, name))
       if (claim !== undefined) this.fail(`${at} is undefined, and the user lacks the claim "${claim}"`)
       else if (this.unseen !== undefined) this.fail(`${at} is undefined, and ${this.unseen}`)
-      else this.warn(at)
+      else this.warn(`${at} is undefined`, 'Check the value first, or leave the condition out.')
     }
     this.assertNotFailed()
   }
@@ -99,26 +121,51 @@ export class ClaimGuard {
     return this.isProbe || this.empty.size > 0
   }
 
-  private collected(lookup: Lookup, collection: string | undefined): readonly Operand[] {
+  private collected(lookup: Lookup, collection: string | undefined, site = ''): readonly Operand[] {
     const definition = this.host.documents?.definitions.find(({ name }) => name === collection)
     const operands = [...operandsOf(lookup, definition, this.userId)]
     if (!this.isCollecting) return operands
     const part = 'total' in lookup ? lookup.total : Object(lookup.query).index
-    this.places.add(`${collection ?? 'a scan'}${typeof part === 'string' ? `.${part}` : ''}`, operands)
+    this.places.add(`${collection ?? 'a scan'}${typeof part === 'string' ? `.${part}` : ''}\n${site}`, operands)
     return operands
   }
 
-  private async probe(who: Who, again: Again): Promise<void> {
-    const probe = async (claims: Who['claims'], places: Places): Promise<unknown> => {
+  /** The further runs share twice `ruleMs`, so that the first of them fits if the real one has. */
+  private async probe(who: Who, { source, again }: Pick<Run<unknown>, 'source' | 'again'>): Promise<void> {
+    let left = 0
+    let isLate = false
+    let cancel = (): void => {}
+    const late = new Promise<false>(resolve => {
+      cancel = this.host.clock.after(2 * this.host.limits.ruleMs, () => {
+        isLate = true
+        resolve(false)
+      })
+    })
+    const probe: Probe = async (claims, places) => {
+      if (isLate || left-- <= 0) return false
       const guard = new ClaimGuard(this.host, this.what)
       guard.isProbe = true
       guard.userId = who.id
       guard.places = places
-      return again({ ...who, claims }, guard)
+      const hasReturned = again({ ...who, claims: claims() as Who['claims'] }, guard).then(
+        () => true,
+        error => {
+          if (error instanceof ForGuest || isTransient(error) || isPermanentDamage(error)) throw error
+          return false
+        },
+      )
+      return Promise.race([hasReturned, late])
     }
-    for (const [value, names] of this.empty) {
-      const cause = this.failure ? undefined : await passedClaim(this.places, who.claims, value, [...names], probe)
-      if (cause !== undefined) this.fail(cause)
+    try {
+      for (const [value, names] of this.empty) {
+        if (this.failure !== undefined) return
+        left = probesMax
+        const found = await passedClaim(this.places, who.claims, value, [...names], `${source}`, probe)
+        if (found?.isSure) this.fail(found.cause)
+        else if (found !== undefined) this.warn(found.cause, 'The host cannot tell whether that value is the claim.')
+      }
+    } finally {
+      cancel()
     }
   }
 
@@ -132,14 +179,14 @@ export class ClaimGuard {
     if (this.failure !== undefined) throw this.failure
   }
 
-  private warn(at: string): void {
+  private warn(cause: string, advice: string): void {
     const { rules, report } = this.host
-    const names = warned.get(rules) ?? new Set()
-    if (names.has(this.what)) return
-    warned.set(rules, names.add(this.what))
+    const given = warned.get(rules) ?? new Set()
+    if (given.has(this.what + advice)) return
+    warned.set(rules, given.add(this.what + advice))
     report(
       new Error(
-        `WARNING: ${this.what} looks something up while ${at} is undefined, which may find more than you mean. Check the value first, or leave the condition out.`,
+        `WARNING: ${this.what} looks something up while ${cause}, which may find more than you mean. ${advice}`,
       ),
     )
   }

@@ -1,18 +1,16 @@
 /**
  * U17 for claims that are `null` or `''`. A lookup may mean such a value, or may have got it from a
  * claim. Further runs of the code, with other values in those claims, tell these apart: a constant
- * stays, and a claim changes.
+ * stays, and a claim changes. A run that does not reach the lookup proves nothing.
  */
 import type { Who } from '../../api/types.ts'
-import { isPermanentDamage } from '../../base/permanent-damage.ts'
 import { isRecord } from '../../collections/format/values.ts'
 import { isArray } from '../../core-ports/options.ts'
-import { ForGuest, isTransient } from '../protocol/errors.ts'
-import { isEmpty, isNamed, type Operand } from './operands.ts'
+import { isEmpty, type Operand } from './operands.ts'
 
-/** The open operands of one run, by their place. */
+/** The open operands of one run, by their place. The first line of a place is for the operator. */
 export class Places extends Map<string, Operand[]> {
-  /** @param source Names what is looked up. */
+  /** @param source Names what is looked up, and has the call site in further lines. */
   add(source: string, operands: Iterable<Operand>): void {
     for (const operand of operands) {
       if (!operand.isOpen) continue
@@ -23,13 +21,16 @@ export class Places extends Map<string, Operand[]> {
   }
 }
 
-/** Runs the code for these claims without any effect, and adds its operands to `places`. */
-export type Probe = (claims: Who['claims'], places: Places) => Promise<unknown>
+/** Runs the code for these claims without any effect, and fills `places`. True if it returns. */
+export type Probe = (claims: () => unknown, places: Places) => Promise<boolean>
 
-/** Most checks of a claim accept a UUID. Its digits survive a change of case. */
-const standIn = '70150452-9304-4860-8127-305196371948'
-/** A user may choose some claims, and must not cause any number of runs. */
-const probesMax = 16
+/** Most checks of a claim accept one of these. The UUID's digits survive a change of case. */
+const standIns = [
+  '70150452-9304-4860-8127-305196371948',
+  70150452,
+  '70150452@example.com',
+  'https://example.com/70150452',
+]
 
 /** A copy in which `change` decides about each empty value. An element has the name of its list. */
 export function withEmpty(
@@ -56,17 +57,25 @@ export function viewOf<T extends object>(instance: T, onRead: (value: unknown, n
   return new Proxy<T>(instance, { get })
 }
 
+/** `org_id` and `orgId` are one name. */
+const bare = (name = ''): string => name.replace(/^.*[./:]|[_-]/g, '').toLowerCase()
+
+/** Finds `org ?? null`, `org === null` and the like in source text. */
+const emptyCase = /\b(\w+)['"\]\s]*(\?\?|\|\||[!=]==?)\s*(null\b|''|"")/g
+
 /**
- * Says where a run has passed on a claim with the value `empty`, if it has.
+ * Says where a run has passed on a claim with the value `empty`, or may have.
  * @param names The claims with that value which the run has read.
+ * @param source The text of the app's function.
  */
 export async function passedClaim(
   first: Places,
   claims: Who['claims'],
   empty: unknown,
   names: readonly string[],
+  source: string,
   probe: Probe,
-): Promise<string | undefined> {
+): Promise<{ readonly cause: string; readonly isSure: boolean } | undefined> {
   const count = (places: Places, place: string, test: (value: unknown) => boolean): number =>
     places.get(place)?.filter(({ value }) => test(value)).length ?? 0
   const lost = (places: Places, place: string): boolean =>
@@ -76,34 +85,51 @@ export async function passedClaim(
     const test = (one: unknown): boolean => (empty === null ? one === other : one !== empty)
     return lost(places, place) && count(places, place, test) > count(first, place, test)
   }
-  const runWith = async (changed: readonly string[], other: unknown): Promise<Places> => {
+  const runWith = async (changed: readonly string[], other: unknown) => {
     const places = new Places()
-    const changedClaims = withEmpty(claims, '', (name, one) => (one === empty && changed.includes(name) ? other : one))
-    await probe(changedClaims as Who['claims'], places).catch(error => {
-      if (error instanceof ForGuest || isTransient(error) || isPermanentDamage(error)) throw error
-    })
-    return places
+    const changedClaims = () =>
+      withEmpty(claims, '', (name, one) => (one === empty && changed.includes(name) ? other : one))
+    return { places, hasReturned: await probe(changedClaims, places) }
   }
-  const cause = (place: string, blamed: readonly string[]): string =>
-    `${place} is ${empty === null ? null : "''"}, and the user lacks the claim "${blamed.join('" or "')}"`
+  const verdict = (place: string, blamed: readonly string[], isSure: boolean) => ({
+    cause: `${place.split('\n')[0]} is ${empty === null ? null : "''"}, and the user lacks the claim "${blamed.join('" or "')}"`,
+    isSure,
+  })
 
   let open = [...first.keys()].filter(place => lost(new Places(), place))
   if (open.length === 0) return undefined
   // A fallback such as `?? null` stays when the claims are absent.
-  const absent = await runWith(names, undefined)
+  const absent = (await runWith(names, undefined)).places
   open = open.filter(place => lost(absent, place))
   if (open.length === 0) return undefined
+  // No run tells `org` from `org === null ? null : org`, nor from `org ?? null` behind a schema.
+  const cases = [...source.matchAll(emptyCase)].filter(match => (match[3] === 'null') === (empty === null))
+  const casesOf = (name: string) => cases.filter(match => bare(match[1]) === bare(name))
+  const isCompared = names.flatMap(casesOf).some(match => match[2]!.includes('='))
   const found = open.find(place => gained(absent, place, undefined))
-  if (found !== undefined || names.length > probesMax) return cause(found ?? open[0]!, names)
+  if (found !== undefined && !isCompared) return verdict(found, names, true)
   // The code has checked a type. One claim changes at a time, because another may end the run.
+  let doubt: ReturnType<typeof verdict> | undefined
   for (const name of names) {
-    const present = await runWith([name], standIn)
-    for (const place of open) {
-      const operands = first.get(place)!
-      // If no other value gets as far as the lookup, only the field's name is left to go by.
-      const isUntold = count(present, place, () => true) < operands.length && !place.includes('.eq of ')
-      if (gained(present, place, standIn) || (isUntold && isNamed(operands[0]!, name))) return cause(place, [name])
+    const isMeant = casesOf(name).length > 0
+    let untold = open
+    for (const standIn of standIns) {
+      if (untold.length === 0) break
+      const { places, hasReturned } = await runWith([name], standIn)
+      const passed = untold.find(place => gained(places, place, standIn))
+      if (passed !== undefined && !isMeant) return verdict(passed, [name], true)
+      if (passed !== undefined) doubt ??= verdict(passed, [name], false)
+      // The code has accepted the value, and has another branch for it.
+      const isUsed = hasReturned && [...places.keys()].some(place => count(places, place, one => one === standIn) > 0)
+      untold = untold.filter(place => !isUsed && (places.get(place)?.length ?? 0) < first.get(place)!.length)
+    }
+    // No other value gets as far as these lookups, so only the field's name is left to go by.
+    for (const place of untold) {
+      const { at, fields } = first.get(place)![0]!
+      if (at.endsWith('.eq')) continue
+      if (!isMeant && fields.some(field => bare(field) === bare(name))) return verdict(place, [name], true)
+      doubt ??= verdict(place, [name], false)
     }
   }
-  return undefined
+  return doubt
 }

@@ -43,7 +43,7 @@ export class PresenceRule {
       if (typeof presence !== 'function') return this.rightsOf(who, presence)
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
       const ask = (user: Who, read: RuleReader) => presence(user, read, this.access)
-      return this.rightsOf(who, await reader.run(this.host, 'presence', who, ask))
+      return this.rightsOf(who, await reader.run(this.host, 'presence', who, presence, ask))
     } catch (error) {
       const isLate = error instanceof ForGuest
       if (!isRetry) report(isLate ? error : new RuleCrash('the rule "presence" has failed', error, who.id))

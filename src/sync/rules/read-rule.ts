@@ -79,7 +79,7 @@ export class ReadRule {
     if (rules.read === undefined) return noRights
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const given = await reader.run(this.host, 'read', who, async (user, read) =>
+      const given = await reader.run(this.host, 'read', who, rules.read, async (user, read) =>
         read.checkedScopes(await rules.read?.(user, read)),
       )
       const rights = new ReadRights(given, documents)
@@ -115,7 +115,9 @@ export class ReadRule {
     if (rules.access === undefined) return 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const access = await reader.run(this.host, 'access', who, (user, read) => rules.access?.(user, read))
+      const access = await reader.run(this.host, 'access', who, rules.access, (user, read) =>
+        rules.access?.(user, read),
+      )
       if (access === 'member' || access === 'guest' || access === false) return access
       throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
     } catch (error) {

@@ -5,6 +5,7 @@ import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeRange } from '../../core-ports/encoding/range.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
+import { startOfCallSite } from './call-site.ts'
 import { ClaimGuard, type GuardHost } from './claim-guard.ts'
 import { inTime } from './in-time.ts'
 import type { RuleState } from './rules.ts'
@@ -39,17 +40,28 @@ export class RuleReader implements RuleState {
     this.collectionsIn = collectionsIn
   }
 
-  /** Runs a rule with this reader. @throws What it throws, and ForGuest if it is slow. */
-  run(host: GuardHost, name: string, who: Who, rule: (who: Who, read: this) => unknown): Promise<unknown> {
+  /**
+   * Runs a rule with this reader.
+   * @param source The app's function, which `rule` calls.
+   * @throws What it throws, and ForGuest if it is slow.
+   */
+  run(
+    host: GuardHost,
+    name: string,
+    who: Who,
+    source: unknown,
+    rule: (who: Who, read: this) => unknown,
+  ): Promise<unknown> {
     const what = `the rule "${name}"`
     const guard = new ClaimGuard(host, what)
     this.guard = guard
+    const code = (user: Who, reader = this) => startOfCallSite(() => rule(user, reader))
     const again = async (user: Who, probe: ClaimGuard): Promise<unknown> => {
       const reader = this.another()
       reader.guard = probe
-      return rule(user, reader as this)
+      return code(user, reader as this)
     }
-    return inTime(host.clock, host.limits.ruleMs, what, () => guard.run(who, user => rule(user, this), again))
+    return guard.run(who, { source, code, again, timed: work => inTime(host.clock, host.limits.ruleMs, what, work) })
   }
 
   /** A reader of the same kind and state, whose reads do not count for this one. */

@@ -253,7 +253,7 @@ export class WriteRules {
     // What a further run of U17 looks at does not count.
     const changeFor = (read: WriteReader) => withAll(one, isAlone ? [one] : all, read === reader ? looks : { ...looks })
     const verdict = await reader
-      .run(this.host, name, who, (user, read) => rule.allow(user, changeFor(read), read))
+      .run(this.host, name, who, rule.allow, (user, read) => rule.allow(user, changeFor(read), read))
       .catch(error => !isEarly?.() && this.failureOf(error, name, report))
     const allowed = verdict === true
     const fallback = verdict === failed ? 'the rule has failed' : 'not allowed'

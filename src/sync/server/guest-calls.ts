@@ -18,6 +18,7 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/
 import { hangs } from '../../drafts/send/hanging.ts'
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
+import { startOfCallSite } from '../rules/call-site.ts'
 import { ClaimGuard, type GuardHost } from '../rules/claim-guard.ts'
 import { inTime } from '../rules/in-time.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
@@ -79,11 +80,9 @@ export class GuestCalls {
     const runIn = async (one: CoreTransaction, caller: Who, watcher: ClaimGuard, by?: AuthorFields) => {
       one.defaults.onLookup = (collection, lookup) => watcher.check(lookup, collection)
       const given = decodeArgument(request.args)
-      if (typeof call === 'function') return call(calledBy(one, caller), given)
-      return call.run(
-        calledBy(one, caller),
-        call.args === undefined ? given : await validated(call.args, given, request, by),
-      )
+      if (typeof call === 'function') return startOfCallSite(() => call(calledBy(one, caller), given))
+      const args = call.args === undefined ? given : await validated(call.args, given, request, by)
+      return startOfCallSite(() => call.run(calledBy(one, caller), args))
     }
     const again = async (caller: Who, probe: ClaimGuard): Promise<void> => {
       tx.assertOpen()
@@ -94,8 +93,13 @@ export class GuestCalls {
         await runIn(other, caller, probe).finally(() => other.documentsWritten())
       })
     }
-    const run = () => guard.run(who, caller => runIn(tx, caller, guard, author), again)
-    const result = await this.timed(request, tx, run).finally(() => {
+    const running = guard.run(who, {
+      source: typeof call === 'function' ? call : call.run,
+      code: caller => runIn(tx, caller, guard, author),
+      again,
+      timed: work => this.timed(request, tx, work),
+    })
+    const result = await running.finally(() => {
       // The rule `read` may run next, in the same transaction.
       tx.defaults.onLookup = undefined
     })

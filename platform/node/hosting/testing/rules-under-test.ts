@@ -12,8 +12,12 @@ const mapped = <T>(all: object | undefined, change: (one: T, name: string) => un
 
 /** @param onJobCrash A host reports a job's bug like any other failed try. */
 export function rulesUnderTest(rules: Rules, clock: TestClock, onJobCrash: (crash: RuleCrash) => void): Rules {
-  const timed = (code: unknown, owner?: object): unknown =>
-    typeof code === 'function' ? (...args: unknown[]) => clock.inside(() => code.apply(owner, args)) : code
+  const timed = (code: unknown, owner?: object): unknown => {
+    if (typeof code !== 'function') return code
+    // U17 reads the source text of the app's function.
+    const text = { toString: () => `${code}` }
+    return Object.assign((...args: unknown[]) => clock.inside(() => code.apply(owner, args)), text)
+  }
   const watched =
     (job: Code, name: string): Code =>
     async (...args) => {
