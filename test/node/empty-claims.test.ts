@@ -194,6 +194,10 @@ test('a call fails on evidence or by the name, and warns once where neither deci
     warns: {
       unknown: tx => inTeam(tx, parsed(tx, 'org', fixed)),
       fallback: tx => inTeam(tx, schema.parse(tx.who.claims).org ?? null),
+      choice: tx => {
+        const { org } = schema.parse(tx.who.claims)
+        return count(tx, { where: org ? { team: org } : { team: null } })
+      },
       tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
     },
   }

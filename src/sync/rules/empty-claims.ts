@@ -60,8 +60,8 @@ export function viewOf<T extends object>(instance: T, onRead: (value: unknown, n
 /** `org_id` and `orgId` are one name. */
 const bare = (name = ''): string => name.replace(/^.*[./:]|[_-]/g, '').toLowerCase()
 
-/** Finds `org ?? null`, `org === null` and the like in source text. */
-const emptyCase = /\b(\w+)['"\]\s]*(\?\?|\|\||[!=]==?)\s*(null\b|''|"")/g
+/** Finds `org ?? null`, `org === null`, `org ? a : b` and the like in source text. */
+const emptyCase = /\b(\w+)['"\]\s]*(?:(?:\?\?|\|\||[!=]==?)\s*(null\b|''|"")|\?(?![.?]))/g
 
 /**
  * Says where a run has passed on a claim with the value `empty`, or may have.
@@ -103,9 +103,11 @@ export async function passedClaim(
   open = open.filter(place => lost(absent, place))
   if (open.length === 0) return undefined
   // No run tells `org` from `org === null ? null : org`, nor from `org ?? null` behind a schema.
-  const cases = [...source.matchAll(emptyCase)].filter(match => (match[3] === 'null') === (empty === null))
+  const cases = [...source.matchAll(emptyCase)].filter(
+    ([, , value]) => !value || (value === 'null') === (empty === null),
+  )
   const casesOf = (name: string) => cases.filter(match => bare(match[1]) === bare(name))
-  const isCompared = names.flatMap(casesOf).some(match => match[2]!.includes('='))
+  const isCompared = names.flatMap(casesOf).some(match => match[0].includes('='))
   const found = open.find(place => gained(absent, place, undefined))
   if (found !== undefined && !isCompared) return verdict(found, names, true)
   // The code has checked a type. One claim changes at a time, because another may end the run.
