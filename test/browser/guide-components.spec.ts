@@ -50,6 +50,26 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
     await expect(page.locator('li')).toHaveText(['bakery'])
   },
 
+  async 'text-fields'(page, show) {
+    const inVue = `async div => { if (div) (await import('vue')).createApp(VueName, { id: 'b' }).mount(div) }`
+    await show(`<Name id="b" /><div ref={div => void (${inVue})(div)} />`)
+    const inputs = [page.locator('input').first(), page.locator('input').nth(1)] as const
+    for (const [input, other] of [inputs, [inputs[1], inputs[0]]] as const) {
+      await expect(input).toHaveValue('Tea')
+      await input.fill('')
+      await expect(page.getByText('Enter a name')).toBeVisible()
+      await input.pressSequentially('Milk')
+      await page.waitForFunction(`db.drafts.current.some(draft => draft.code === 'UNIQUE')`)
+      await input.pressSequentially(' and oat bar ')
+      await expect(other).toHaveValue('Milk and oat bar')
+      await expect(input).toHaveValue('Milk and oat bar ')
+      await input.blur()
+      await expect(input).toHaveValue('Milk and oat bar')
+      await page.evaluate(`Promise.all(db.drafts.current.map(draft => draft.code && draft.dismiss()))`)
+      await page.evaluate(`db.draft.items.update('b', { name: 'Tea' }).committed`)
+    }
+  },
+
   async photos(page, show) {
     await show('<AddPhoto note="trip" /><Gallery note="trip" />')
     await page.setViewportSize({ width: 1600, height: 400 })
@@ -82,10 +102,21 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
 
   logins: (page, show) =>
     withShop(async (host, token) => {
-      const ada = `<Shop userId="ada" getToken={async () => '${token}'} />`
+      await host.use('shop', db => db.put('greeting', 'Welcome'))
+      // The page asks again at half of a token's life.
+      let session = (): unknown => host.use('shop', db => db.cluster.invite({ sub: 'ada', expiresInMs: 8000 }))
+      await page.exposeFunction('getToken', () => session())
+      const ada = '<Shop userId="ada" getToken={window.getToken} />'
       await show(`${ada}<Shop userId="bob" getToken={async () => 'wrong'} />`, host)
       await expect(page.locator('p').first()).toHaveText('Welcome')
       await expect(page.getByRole('alert')).toContainText('your sign-in was not accepted')
+      session = () => null
+      await expect(page.getByText('Try again')).toBeVisible()
+      session = () => token
+      await expect(async () => {
+        await page.evaluate(`document.querySelector('button')?.click()`)
+        await expect(page.locator('p').first()).toHaveText('Welcome', { timeout: 500 })
+      }).toPass()
     }),
 
   permissions: (page, show) =>
@@ -173,6 +204,7 @@ async function serveRendered(text: string, elements: string, host: Host | undefi
     stdin: { contents, loader: 'tsx', resolveDir: root },
     alias: {
       'harmonydb/react': `${root}dist/bindings/react.js`,
+      'harmonydb/vue': `${root}dist/bindings/vue.js`,
       'harmonydb/devtools': `${root}dist/devtools/index.js`,
     },
     external: ['harmonydb'],
