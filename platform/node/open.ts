@@ -59,7 +59,6 @@ import {
   outsideCore,
   peerMethods,
   rendezvousOf,
-  roomHash,
   roomOfDrafts,
   type SpaceCore,
   shareDecodedBlobs,
@@ -144,8 +143,7 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
         const file = await openFileOutbox(directory, random, { clock: nodeClock, nextTurn })
         const part = encryption && (await import('../../src/drafts/outbox/encrypted-outbox.ts'))
         const outbox = part ? new part.EncryptedOutbox(file, encryption) : file
-        const room = roomOfDrafts(cluster)
-        const named = room === undefined ? {} : { room, roomHash: roomHash(room) }
+        const named = { room: roomOfDrafts(cluster), isOutboxShared: true }
         await openDrafts(db, { core, outbox, mutators, offline, random, ...named, onEvent: tell })
       }),
     openTimers: hasTimerCode(options) ? db => runTimers(db, core, options, tell) : undefined,

@@ -301,17 +301,16 @@ export interface StatusSnapshot {
   readonly status: CoreStatus
   /** As `Data.timeline`. Default: the id of the cluster. */
   readonly timeline?: string
-  /**
-   * The rooms whose drafts may run on this peer's data (D33). The first is that of the data.
-   * Empty outside of any room. Hosts, and peers up to release 0.5, do not say.
-   */
-  readonly draftRooms?: readonly DraftRoom[]
+  /** Hosts, and peers up to release 0.5, do not say. */
+  readonly draftRooms?: DraftRooms
 }
 
-export interface DraftRoom {
-  /** The hash of its name. */
-  readonly room: number
-  readonly takes: 'all' | 'inserts'
+/** D33. A room is given by the hash of its name. */
+export interface DraftRooms {
+  /** The room that a new draft is for. Undefined for a lone database. */
+  readonly current: number | undefined
+  /** The rooms that this device has left, and whose drafts may not all run on its present data. */
+  readonly left: readonly { readonly room: number; readonly takes: 'inserts' | 'none' }[]
 }
 
 /** What a transaction reads and writes in one space. */

@@ -117,8 +117,8 @@ export function joinOnOpen(core: Backend, cluster: GivenJoin, hasMutators: boole
 }
 
 /**
- * The room that the options name for drafts. Those of a database with a link are for the room of
- * its data (D33), so that they are the same ones when it is opened without the option.
+ * The room that the options name for drafts. Those of a database with a link name their own room
+ * (D33), so that they are the same ones when it is opened without the option.
  */
 export const roomOfDrafts = (cluster: GivenJoin | undefined): string | undefined =>
   cluster === undefined || isByLink(cluster) ? undefined : cluster.room

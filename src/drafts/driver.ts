@@ -58,8 +58,8 @@ export interface DraftsOptions {
   readonly former?: FormerDrafts | undefined
   /** The room for which the database was opened. */
   readonly room?: string | undefined
-  /** The hash of `room`, if other rooms use this outbox too (D33). */
-  readonly roomHash?: number | undefined
+  /** Other rooms than `room` use this outbox too (D33). */
+  readonly isOutboxShared?: boolean | undefined
   /** As `OpenOptions.offline`. */
   readonly offline?: boolean | undefined
   /** As `OpenOptions.onEvent`. */
@@ -238,10 +238,10 @@ export class DraftDriver implements SentDrafts {
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
   make(mutator: string, argument: unknown): Draft {
     if (this.state.database !== 'open') throw databaseClosed()
-    const { core, random, elsewhere, collections, room, roomHash } = this.options
+    const { core, random, elsewhere, collections, room, isOutboxShared } = this.options
     elsewhere?.assertOwner()
     const args = encodeArgument(argument)
-    const madeFor = room === undefined ? this.sender.roomOfData : roomHash
+    const madeFor = room === undefined || isOutboxShared ? this.sender.currentRoom : undefined
     const id = withRoom(hexEncode(randomBytes(random, idBytes)), madeFor)
     const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()

@@ -5,7 +5,7 @@
 
 import type { ClusterStatus, DatabaseEvent } from '../api/types.ts'
 import type { PeerEvent, PeerStatus, PeerSummary } from '../cluster/peer-types.ts'
-import type { CoreStatus, DraftRoom, StatusSnapshot } from '../core-ports/ports.ts'
+import type { CoreStatus, DraftRooms, StatusSnapshot } from '../core-ports/ports.ts'
 import type { Cancel, Platform } from '../platform.ts'
 import { clusterStatus, differences, members, type Standing, standingOf } from './cluster-status.ts'
 
@@ -57,7 +57,7 @@ export interface StatusSource {
   readonly platform: Platform
   readonly events: EventFeed
   timeline(): string
-  draftRooms(): readonly DraftRoom[]
+  draftRooms(): DraftRooms
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']

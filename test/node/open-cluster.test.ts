@@ -55,6 +55,28 @@ const healthOf = (db: Database): string => db.cluster.status().health
 
 describe('joining a room', () => {
   test(
+    'drafts go to the right room after a mistyped one, and after a join of another one than was opened',
+    async () => {
+      const shop = await openIn('shop', roomOf('shop', { bootstrap: true }))
+      await shop.put('theirs', 1)
+      const mutators = { put: (tx: Transaction, key: string) => void tx.put(key, 1) }
+      for (const name of ['mistyped', 'joined']) {
+        const options = { name, storage: { dir: folder.in(name) }, mutators }
+        const first = await open({ ...options, cluster: roomOf(name, { bootstrap: name === 'joined' }) })
+        if (name === 'joined') {
+          await first.cluster.leave()
+          await first.cluster.join(roomOf('shop', { onConflict: 'discard-local' }))
+        }
+        await first.mutate.put(name).kept
+        await first.close()
+        opened.push((await open({ ...options, cluster: roomOf('shop') })) as Database)
+        await expect.poll(() => shop.get(name), { timeout: testMsMax / 2 }).toBe(1)
+      }
+    },
+    testMsMax,
+  )
+
+  test(
     'a database that is opened with another room refuses the drafts of the first, and sends its new ones',
     async () => {
       const other = await openIn('other', roomOf('second', { bootstrap: true }))

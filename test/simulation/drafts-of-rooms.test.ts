@@ -1,7 +1,8 @@
 /** D33: a pending draft goes only where the data of its room go. */
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { simulate } from '../../platform/simulation/cluster.ts'
+import { coreOf, simulate } from '../../platform/simulation/cluster.ts'
+import { joinOnOpen } from '../../src/database/joins.ts'
 import { via } from './witness-world.ts'
 
 const collections = { notes: { schema: z.object({ id: z.string(), text: z.string() }), key: 'id' } } as const
@@ -120,4 +121,40 @@ test('drafts follow a move of their room, also with discard-local', async () => 
   await w.leaveAndEdit()
   await w.join(await w.cluster.run(w.laptop.db.cluster.move()), 'discard-local', false)
   expect(await w.notesOf(w.laptop)).toBe(edited)
+})
+
+test.each([false, true])('the drafts of a copy follow its merge into an unrelated room; crash: %s', async crashes => {
+  const w = await world('unrelated')
+  for (const id of ['a', 'b']) await w.cluster.run(w.other.db.collections.notes.delete(id))
+  await w.cluster.run(w.phone.db.cluster.leave())
+  const [friend, copy] = [await w.device('friend'), await w.cluster.run(w.phone.db.cluster.share({ via }))]
+  await w.cluster.run(friend.db.cluster.join(copy))
+  await w.leaveAndEdit()
+  await w.join(w.second, 'merge', crashes)
+  expect([await w.notesOf(w.other), w.listed()]).toEqual([edited, ''])
+})
+
+test('a draft is for the room that the app has opened, also before the device is there', async () => {
+  const w = await world('opened')
+  await w.leaveAndEdit()
+  await w.cluster.run(joinOnOpen(coreOf(w.phone), { link: w.second, onConflict: 'discard-local' }, true))
+  w.phone.db.draft.notes.insert({ id: 'd', text: 'first' })
+  expect([await w.notesOf(w.other), w.listed()]).toEqual(['a=other b=other d=first', 'ABSENT,ABSENT,ABSENT'])
+})
+
+test('drafts follow a merge elsewhere, after their data have come back from an interrupted one', async () => {
+  const w = await world('came back')
+  const third = await w.device('third', 'x')
+  const link = await w.cluster.run(third.db.cluster.share({ via }))
+  await w.leaveAndEdit()
+  const { clusterId } = w.phone.db.cluster.status()
+  w.phone.db.cluster.join(w.second, { onConflict: 'merge' }).catch(() => {})
+  while (w.phone.db.cluster.status().clusterId === clusterId) await w.cluster.advance(1)
+  w.phone.crash()
+  await w.phone.open()
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await w.cluster.advance(15_000)
+  await expect(w.cluster.run(w.phone.db.cluster.join(link))).rejects.toMatchObject({ code: 'ROOM_CONFLICT' })
+  await w.join(link, 'merge', false)
+  expect([await w.notesOf(third), w.listed()]).toEqual([`${edited} x=third`, ''])
 })

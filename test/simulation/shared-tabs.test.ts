@@ -383,6 +383,19 @@ describe('the room', () => {
     expect(await run(holder.get('k'))).toBe('of the room')
   })
 
+  test.each([0, 1])('D33 tab %i knows the room of its next draft as soon as it has opened it', async n => {
+    const { dbs, others, run } = await browserWith(2, 1)
+    const link = await run(others[0]!.cluster.share({ via: 'ws://app.example/signal' }))
+    const core = spaceRefOf(dbs[n]!).database
+    const opening = async () => {
+      // The next status has to wait for its push.
+      await dbs[n]!.put('k', 1)
+      await joinOnOpen(core, { link, onConflict: 'discard-local' }, false)
+      return core.statusSnapshot().draftRooms?.current
+    }
+    expect(await run(opening())).toBeTypeOf('number')
+  })
+
   test('RPC6 a full disk refuses a join that would end a conflict, but a tab still opens', async () => {
     const { cluster, browser, dbs, others, run, failure } = await browserWith(2, 1)
     const [holder, db] = dbs

@@ -112,8 +112,8 @@ export class Sender {
   }
 
   /** D33. Undefined for a lone database, and for the user of a host. */
-  get roomOfData(): number | undefined {
-    return this.options.elsewhere === undefined ? this.status?.draftRooms?.[0]?.room : undefined
+  get currentRoom(): number | undefined {
+    return this.options.elsewhere === undefined ? this.status?.draftRooms?.current : undefined
   }
 
   /** A new draft needs a greater serial (D15). */

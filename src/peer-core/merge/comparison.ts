@@ -99,6 +99,12 @@ export class Comparison {
     return this.needsProof && all.includes('unproven') && (await this.file.conflicts(0)) !== undefined
   }
 
+  /** FORK10. The data have a common past with the room, but are those of a copy. */
+  async isOfCopy(): Promise<boolean> {
+    const all = await this.allRelations()
+    return all.some(({ fork, changes }) => changes === 'offered' && fork?.shared.some(at => at > 0))
+  }
+
   /** FORK6 */
   private async nextUnknown(from: number): Promise<PlacedBatch | undefined> {
     const { file } = this

@@ -55,7 +55,7 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated' | 'noted'>
+  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated' | 'noted' | 'noteCopy'>
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -290,6 +290,7 @@ export class Staging {
         const comparison = new Comparison(host, current, fate === 'prove')
         const batch = await comparison.nextBatch(from)
         if (batch !== undefined) return batch
+        if (await comparison.isOfCopy()) await room.noteCopy()
         // The caller of such a join gets no list of conflicts.
         if (await comparison.hasRefused()) this.host.report(new HarmonyError('ROOM_CONFLICT', leftBehind))
       }

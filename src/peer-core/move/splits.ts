@@ -38,11 +38,6 @@ export async function hasMergedBranches(rows: Pick<Data, 'getMany'>): Promise<bo
   return rawRows(await rows.getMany([branchesRow], locally))[0] !== undefined
 }
 
-/** Whether the store has a copy from `leave` and `share`. Reads locally, without the network. */
-export async function hasSplit(rows: Pick<Data, 'getMany'>): Promise<boolean> {
-  return (await splitsIn(rows, { ...locally, isOfStore: true })).length > 0
-}
-
 /** Whether these data have split from this cluster. Reads locally, without the network. */
 export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string): Promise<boolean> {
   const ids = await splitsIn(rows, locally)

@@ -12,18 +12,18 @@ import { coreJoin } from '../../core-ports/join-options.ts'
 import { decodeLink, encodeLink, formerOf } from '../../core-ports/link.ts'
 import { invalid } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
-import type { CoreJoin, CoreMove, CoreShare, DraftRoom } from '../../core-ports/ports.ts'
+import type { CoreJoin, CoreMove, CoreShare, DraftRooms } from '../../core-ports/ports.ts'
 import type { Directory, Platform } from '../../platform.ts'
 import { endOfHistory, isBeyond, unprovenCommits } from '../move/history-end.ts'
 import { recordReturn } from '../move/removal.ts'
 import type { Rows } from '../move/rows.ts'
 import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
-import { hasMergedBranches, hasSplit, hasSplitFrom, noteSplit } from '../move/splits.ts'
+import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
 import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
 import { outcome } from '../outcome.ts'
 import { LinkFile, type Passage } from './link-file.ts'
 import * as machine from './machine.ts'
-import { draftRooms, passageOf, withPassage } from './passages.ts'
+import { draftRooms, onlyInserts, passageOf, withPassage } from './passages.ts'
 import { Stays } from './stay.ts'
 import { viewOf } from './view.ts'
 
@@ -76,7 +76,7 @@ export class Room {
     return this.stays.current !== undefined
   }
 
-  get draftRooms(): readonly DraftRoom[] {
+  get draftRooms(): DraftRooms {
     return draftRooms(this.file.passages, this.link, this.view)
   }
 
@@ -147,6 +147,11 @@ export class Room {
       () => witness().uploaded !== undefined,
     )
     return link
+  }
+
+  /** FORK10. The staged data are from a copy of this room, so their drafts may only add to it. */
+  noteCopy(): Promise<void> {
+    return this.note(onlyInserts(this.file.passages, this.link, this.view))
   }
 
   /** Called after each change of the peer. */
@@ -265,7 +270,7 @@ export class Room {
     if (replaces && machine.isIn(this.view.stay, join) && !this.view.isSearching) return this.stays.join(join, true)
     const passage = passageOf(this.file.passages, join, this.view)
     // Not awaited, because the machine counts on a job that begins in this turn.
-    if (passage !== undefined) this.noted = this.note(passage, join).catch(this.report)
+    if (passage !== undefined) this.noted = this.note(withPassage(this.file.passages, passage)).catch(this.report)
     const { lockout, id, holdsRequests } = life.peer
     const home = decodeHome(life.store.superblock.home)
     // The life machine drops a store only with `onConflict`. `needsProof` bounds that merge.
@@ -288,13 +293,9 @@ export class Room {
     }
   }
 
-  private async note(passage: Passage, { onConflict }: CoreJoin): Promise<void> {
-    const { file, host } = this
-    file.passages = withPassage(file.passages, passage)
-    // FORK10. If the row cannot be read, the data may be a copy.
-    if (onConflict === 'merge' && (await hasSplit(host.rows).catch(() => true)))
-      file.passages = file.passages.map(one => (one === passage ? { ...one, takes: 'inserts' } : one))
-    await file.save()
+  private note(passages: readonly Passage[]): Promise<void> {
+    this.file.passages = passages
+    return this.file.save()
   }
 
   /** SEAL9. A server that the room has left may be gone for good, so only the others count. */

@@ -12,7 +12,6 @@ import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import type { RoomHash } from '../../cluster/life/home.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
-import type { DraftRoom } from '../../core-ports/ports.ts'
 import { linkFile } from '../../peer-files/files.ts'
 import type { Directory } from '../../platform.ts'
 import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
@@ -43,7 +42,7 @@ export interface Passage {
   readonly from: RoomHash
   readonly to: RoomHash
   /** Which drafts come along. Undefined: none, unless the whole cluster has changed its room. */
-  readonly takes: DraftRoom['takes'] | undefined
+  readonly takes: 'all' | 'inserts' | undefined
 }
 
 type Stored = Links & { readonly passages?: readonly Passage[] }

@@ -6,21 +6,26 @@
  */
 import { type RoomHash, roomHash } from '../../cluster/life/home.ts'
 import { formerOf } from '../../core-ports/link.ts'
-import type { CoreJoin, DraftRoom } from '../../core-ports/ports.ts'
+import type { CoreJoin, DraftRooms } from '../../core-ports/ports.ts'
 import type { Passage } from './link-file.ts'
 import type { View } from './machine.ts'
 
 const passagesMax = 8
 
-/** The room of the data that the device shows. A staged copy still belongs to the former one. */
+/**
+ * The room of the data that the device shows. A staged copy still belongs to the former one.
+ * Undefined until the device has been admitted to a room.
+ */
 function roomOfData(passages: readonly Passage[], view: View): RoomHash | undefined {
   const { copy, home, stay } = view
   const passage = passages.find(({ cluster }) => cluster === copy?.origin)
   if (passage !== undefined) return passage.from
   if (home.standing === 'member' || home.standing === 'left') return home.room
-  // A device that has given up its first join is a lone database again.
-  const sought = stay && roomHash(stay.room)
-  return sought === home.room || view.hasOtherMembers ? sought : undefined
+  // A store of release 0.1 has no home.
+  if (stay !== undefined && view.hasOtherMembers) return roomHash(stay.room)
+  // The data have come back from a merge that has not reached its room.
+  const [last] = passages
+  return last?.takes !== undefined || last?.cluster === view.cluster ? last.from : undefined
 }
 
 /** Undefined if the join leads to no other room, or goes on with a passage. */
@@ -34,19 +39,37 @@ export function passageOf(passages: readonly Passage[], join: CoreJoin, view: Vi
   return { cluster: copy?.origin ?? view.cluster, from, to, takes: isTaken ? 'all' : undefined }
 }
 
-/** The latest comes first. */
-export const withPassage = (passages: readonly Passage[], passage: Passage): readonly Passage[] =>
-  [passage, ...passages.filter(({ to }) => to !== passage.to)].slice(0, passagesMax)
+/** The latest comes first. An earlier passage to the same room only tells where the device was. */
+export function withPassage(passages: readonly Passage[], passage: Passage): readonly Passage[] {
+  const earlier = passages.flatMap(one =>
+    one.to !== passage.to ? one : one.from === passage.from ? [] : { ...one, takes: undefined },
+  )
+  return [passage, ...earlier].slice(0, passagesMax)
+}
 
-/** As `StatusSnapshot.draftRooms`. @param link The stored link, which names the room's moves. */
-export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): readonly DraftRoom[] {
+/** Lets only inserts come along into this room, also under the names that it had before a move. */
+export function onlyInserts(passages: readonly Passage[], link: string | undefined, view: View): readonly Passage[] {
+  const names = [view.stay && roomHash(view.stay.room), view.home.room, ...formerOf(link).map(({ room }) => room)]
+  return passages.map(one => (one.takes === 'all' && names.includes(one.to) ? { ...one, takes: 'inserts' } : one))
+}
+
+/** @param link The stored link, which names the room's moves. */
+export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): DraftRooms {
+  const { stay } = view
   const own = roomOfData(passages, view)
-  if (own === undefined) return []
-  const rooms = new Map<RoomHash, DraftRoom['takes']>([[own, 'all']])
+  // Amid a call of `join` that merges, the user still edits the former data.
+  const isMerging = stay?.onConflict === 'merge' && stay.background !== true
+  const current = stay === undefined || (isMerging && own !== undefined) ? own : roomHash(stay.room)
+  if (current === undefined) return { current, left: [] }
+  const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])
   for (const { room } of formerOf(link)) rooms.set(room, 'all')
   for (const { cluster, from, to, takes = cluster === view.cluster ? 'all' : undefined } of passages) {
     const onward = rooms.get(to)
     if (takes && onward && !rooms.has(from)) rooms.set(from, onward === 'all' ? takes : onward)
   }
-  return [...rooms].map(([room, takes]) => ({ room, takes }))
+  const left = passages.flatMap(({ from }): DraftRooms['left'] => {
+    const takes = rooms.get(from) ?? 'none'
+    return takes === 'all' ? [] : [{ room: from, takes }]
+  })
+  return { current, left }
 }
