@@ -168,7 +168,7 @@ export abstract class LocalSpace implements SpaceCore {
       if (isPast(name)) return this.past.getMany(name, keys, options.timeoutMs)
       return this.readingHere(options, () => readFrom(this.snapshots.use(name).snapshot, entriesOf(this.packer, keys)))
     }
-    const read = this.readKeys(keys, options)
+    const read = this.reading(options, () => this.readKeys(keys, options))
     if (read instanceof Promise) return read.then(entries => entries ?? this.getManyLater(keys, options))
     return read ?? this.getManyLater(keys, options)
   }
@@ -483,7 +483,7 @@ export abstract class LocalSpace implements SpaceCore {
     const level: ReadLevel = options
     const read = this.peekAt(level, operation)
     if (read !== undefined) return read.value
-    return this.reading(options, () => outcome(done => this.clients.read(level, options.timeoutMs, operation, done)))
+    return outcome(done => this.clients.read(level, options.timeoutMs, operation, done))
   }
 
   /** Undefined if the read has to wait, also for the peer that replaces a stopped one. */
@@ -492,7 +492,8 @@ export abstract class LocalSpace implements SpaceCore {
     try {
       return this.clients.peek(level, operation)
     } catch (error) {
-      if (isHarmonyError(error, 'QUOTA')) return undefined
+      const isReplacing = isHarmonyError(error, 'CLOSED') && this.life.current.phase.type === 'replacing'
+      if (isReplacing || isHarmonyError(error, 'QUOTA')) return undefined
       throw error
     }
   }

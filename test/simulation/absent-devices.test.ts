@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.ts'
 import type { Epoch } from '../../src/raft-group/state-machine/epochs.ts'
-import { witnessWorld } from './witness-world.ts'
+import { via, witnessWorld } from './witness-world.ts'
 
 /** In place of `epochsMax`, which takes a thousand starts to reach. */
 const epochsKept = 2
@@ -105,4 +105,30 @@ test('FORK11 a merge brings back a space that the mover had yet to receive', asy
   expect(await run(tablet.db.space('late').get('key'))).toBeUndefined()
   expect(await w.follow(link, merging)).toEqual([])
   expect(await run(tablet.db.space('late').get('key'))).toBe(1)
+})
+
+test('FORK11 keeps the rows of a space that a copy of the room has dropped as conflicts', async () => {
+  const { laptop, phone, run, diary, ...w } = await household('copy')
+  await phone.close()
+  await run(laptop.db.cluster.leave())
+  const link = await run(laptop.db.cluster.share({ via }))
+  await run(diary().drop())
+  expect(await w.follow(link, merging)).toEqual(['ROOM_CONFLICT monday=1'])
+  expect(await w.days()).toEqual([undefined, undefined])
+})
+
+test('STAGE7 local reads answer with the former data throughout a switch', async () => {
+  const { phone, run, cluster, diary, ...w } = await household('reads')
+  const link = await w.move()
+  const local = { consistency: 'local' } as const
+  const reads: Promise<unknown>[] = []
+  let isOver = false
+  const joining = phone.db.cluster.join(link).finally(() => (isOver = true))
+  while (!isOver) {
+    const started = [phone.db.get('kept', local), diary(phone).get('monday', local)]
+    reads.push(...started.map(read => read.catch(error => error.code)))
+    await cluster.advance(1)
+  }
+  await joining
+  expect(new Set(await run(Promise.all(reads)))).toEqual(new Set([1]))
 })

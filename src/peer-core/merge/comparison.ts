@@ -24,7 +24,7 @@ import { timerIdOf } from '../../core-ports/timer-rows.ts'
 import { unknownVersions } from '../../peer-files/lost-spaces.ts'
 import { readSpaces, type SpaceRows } from '../../raft-group/space-rows.ts'
 import { wholeMovesSince } from '../move/history-end.ts'
-import { isApart, keepSplits, splitsRow } from '../move/splits.ts'
+import { hasSplitFrom, isApart, keepSplits, splitsRow } from '../move/splits.ts'
 import { outcome } from '../outcome.ts'
 import { finderIn } from './former-state.ts'
 import { divergenceOf, endOf, isForgotten, lacksCommitsOf, type SpaceBranch, unknownTo } from './provenance.ts'
@@ -198,7 +198,7 @@ export class Comparison {
 
   /** FORK11. Undefined: the room has this space, has never had it, or may have lost it. */
   private async dropOf(branch: SpaceBranch): Promise<'dropped' | 'unproven' | undefined> {
-    const { life, former } = this.host
+    const { core, life, former } = this.host
     const { home } = this
     const shared = (await this.relationOf(none)).fork?.shared[0]
     if (home === undefined || !shared || (branch.createdAt ?? endOf(home)) > shared) return undefined
@@ -209,7 +209,10 @@ export class Comparison {
     if (row !== undefined && row.at <= shared) return undefined
     // Each recovery skips that many versions. One that loses a space also adds them to the floor.
     const recoveries = Math.floor((list.at - shared) / unknownVersions)
-    if (list.floor >= unknownVersions && recoveries > wholeMovesSince(this.file.origin, former)) return undefined
+    if (list.floor >= unknownVersions && recoveries > wholeMovesSince(this.file.origin, former)) {
+      // The link of a copy does not say whether it has taken all spaces along.
+      return (await hasSplitFrom(core, this.file.origin, readDefaults)) ? 'unproven' : undefined
+    }
     // A drop raises the floor to the last version of its space. A fork uses versions twice.
     const isBehind = endOf(branch) <= list.floor && (!branch.isForked || this.end !== undefined)
     return isBehind && endOf(home) <= shared ? 'dropped' : 'unproven'

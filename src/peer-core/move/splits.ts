@@ -38,9 +38,9 @@ export async function hasMergedBranches(rows: Pick<Data, 'getMany'>): Promise<bo
   return rawRows(await rows.getMany([branchesRow], locally))[0] !== undefined
 }
 
-/** Whether these data have split from this cluster. Reads locally, without the network. */
-export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string): Promise<boolean> {
-  const ids = await splitsIn(rows, locally)
+/** Whether these data have split from this cluster. By default, it needs no network. */
+export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string, read = locally): Promise<boolean> {
+  const ids = await splitsIn(rows, read)
   return ids.some((id, at) => at % 2 === 0 && id === cluster && ids[at + 1] !== cluster)
 }
 
