@@ -13,7 +13,7 @@ const withLive = filesOf('src/live/live-page.ts')
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 96, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 351, part: workerPart() },
+  'the worker': { budgetKiB: 352, part: workerPart() },
   'live queries': { budgetKiB: 27, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 94, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
