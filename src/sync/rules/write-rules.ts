@@ -157,7 +157,9 @@ export class WriteRules {
       const group = collection === undefined ? `keys of ${rule}` : `documents of ${collection}`
       return { ...op, group, queried: seen !== undefined && allowed && !adding.has(rule) ? seen.queried : [] }
     })
-    const before = this.readerOf(write, all)
+    // Few writes need a reader of the state before them, and it indexes all operations.
+    let readerBefore: WriteReader | undefined
+    const before = (): WriteReader => (readerBefore ??= this.readerOf(write, all))
     const allowsAlone = async (i: number, reader: WriteReader): Promise<boolean> =>
       (await this.verdictOn(write, all, i, reader, { isAlone: true, report: () => {} })).allowed
     const judgeIn = (tx: CoreTransaction) => {
@@ -168,7 +170,7 @@ export class WriteRules {
         const again = await this.verdictOn(write, all, i, reader, { report: crash => crashes.push(crash) })
         // A log changes no verdict. So a rule uses `all` if a shorter list changes its verdict.
         const usesAll =
-          !again.allowed && again.seen!.listed && ((await allowsAlone(i, reader)) || !(await allowsAlone(i, before)))
+          !again.allowed && again.seen!.listed && ((await allowsAlone(i, reader)) || !(await allowsAlone(i, before())))
         // The rule may have caught the error of a read.
         tx.assertOpen()
         if (tx.reads.hasOuterFailed) throw tooManyReads(rule!)
