@@ -34,8 +34,8 @@ export class LiveFunctions {
     return () => {
       this.subscribed.delete(one)
       this.retired.add(one.read)
-      this.latest = one.read
-      if (this.subscribed.size > 0) this.latest = this.current
+      const [oldest = one] = this.subscribed
+      this.latest = oldest.read
     }
   }
 

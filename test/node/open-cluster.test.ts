@@ -54,12 +54,13 @@ const voters = (db: Database): number => db.cluster.members().filter(({ role }) 
 const healthOf = (db: Database): string => db.cluster.status().health
 
 describe('joining a room', () => {
+  const mutators = { put: (tx: Transaction, key: string) => void tx.put(key, 1) }
+
   test(
     'drafts go to the right room after a mistyped one, and after a join of another one than was opened',
     async () => {
       const shop = await openIn('shop', roomOf('shop', { bootstrap: true }))
       await shop.put('theirs', 1)
-      const mutators = { put: (tx: Transaction, key: string) => void tx.put(key, 1) }
       for (const name of ['mistyped', 'joined']) {
         const options = { name, storage: { dir: folder.in(name) }, mutators }
         const first = await open({ ...options, cluster: roomOf(name, { bootstrap: name === 'joined' }) })
@@ -81,7 +82,6 @@ describe('joining a room', () => {
     async () => {
       const other = await openIn('other', roomOf('second', { bootstrap: true }))
       await other.put('theirs', 1)
-      const mutators = { put: (tx: Transaction, key: string) => void tx.put(key, 1) }
       const options = { name: 'me', storage: { dir: folder.in('me') }, mutators }
       const first = await open({ ...options, cluster: roomOf('first', { bootstrap: true }) })
       await first.put('own', 1)

@@ -96,7 +96,7 @@ export async function passedClaim(
     isSure,
   })
 
-  let open = [...first.keys()].filter(place => lost(new Places(), place))
+  let open = [...first.keys()].filter(place => count(first, place, one => one === empty) > 0)
   if (open.length === 0) return undefined
   // A fallback such as `?? null` stays when the claims are absent.
   const absent = (await runWith(names, undefined)).places
