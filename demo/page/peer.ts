@@ -58,11 +58,14 @@ export class PagePeer<D extends Database = Database> {
     return this.state === 'ready' && this.status?.health === 'ok'
   }
 
-  /** Also true if it runs the replica of a closed peer, and that one leads. */
+  /**
+   * Also true if it runs the replica of a closed peer, and that one leads. Until a peer has joined,
+   * it leads only itself.
+   */
   get leads(): boolean {
     const leader = this.status?.leader
-    if (leader === undefined || this.opened === undefined || this.cut || this.problem !== '') return false
-    return leader === this.status?.self || this.opened.status().adopted.includes(leader)
+    if (leader === undefined || this.state !== 'ready') return false
+    return leader === this.status?.self || this.opened!.status().adopted.includes(leader)
   }
 
   /** Resolves when the storage is open; joining the room continues. */
