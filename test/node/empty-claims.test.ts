@@ -180,6 +180,14 @@ test('a call fails on evidence or by the name, and warns once where neither deci
       bound: tx => count(tx, { index: 'byTeam', startsWith: tx.who.claims.blank }),
       fallbackElsewhere: tx => Promise.all([tx.put('k', tx.who.claims.org ?? null), inTeam(tx, tx.who.claims.org)]),
       otherTested: tx => tx.who.claims.team === null && inTeam(tx, tx.who.claims.org),
+      resultTested: async tx => {
+        const found = await filesIn(tx).find!({ where: { team: tx.who.claims.team } })
+        return (found as { team?: unknown }[]).filter(file => file.team === null).length
+      },
+      comment: Object.assign((tx: Transaction) => inTeam(tx, schema.parse(tx.who.claims).org), {
+        toString: () => 'tx => { // Has the user claims.org?\n return inTeam(tx, schema.parse(tx.who.claims).org) }',
+      }),
+      absentSpelling: tx => inTeam(tx, tx.who.claims['https://example.com/TEAM']),
     },
     runs: {
       eq: tx => parsed(tx, 'team', fixed) ?? inTeam(tx, { eq: null }),
@@ -197,6 +205,12 @@ test('a call fails on evidence or by the name, and warns once where neither deci
       choice: tx => {
         const { org } = schema.parse(tx.who.claims)
         return count(tx, { where: org ? { team: org } : { team: null } })
+      },
+      assigned: tx => {
+        const { org } = schema.parse(tx.who.claims)
+        const where: { team: string | null } = { team: null }
+        if (org) where.team = org
+        return count(tx, { where })
       },
       tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
     },
@@ -218,6 +232,12 @@ test('a call fails on evidence or by the name, and warns once where neither deci
 test.each<(who: Who) => object[]>([
   who => [{ files: { byTeam: [schema.parse(who.claims).org ?? null] } }],
   ({ claims }) => [{ files: { byTeam: claims.org === null ? [null] : [claims.org] } }],
+  ({ claims: { org } }) => [{ files: { byTeam: org === null ? [null] : [org] } }],
+  who => {
+    const user = schema.parse(who.claims)
+    if (!user.org) return [{ files: { byTeam: [null] } }]
+    return [{ files: { byTeam: [user.org] } }]
+  },
 ])('a scope opens if its rule has a case for the empty claim (%#)', async read => {
   const { host } = await start({ read })
   expect(await filesIn(await host.as('app:eve', { claims: claimsWith(null) })).get!('a')).toEqual(stored[0])

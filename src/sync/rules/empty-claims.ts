@@ -6,7 +6,8 @@
 import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'
 import { isArray } from '../../core-ports/options.ts'
-import { isEmpty, type Operand } from './operands.ts'
+import { casesIn } from './claim-cases.ts'
+import { bare, isEmpty, isNamed, type Operand } from './operands.ts'
 
 /** The open operands of one run, by their place. The first line of a place is for the operator. */
 export class Places extends Map<string, Operand[]> {
@@ -57,12 +58,6 @@ export function viewOf<T extends object>(instance: T, onRead: (value: unknown, n
   return new Proxy<T>(instance, { get })
 }
 
-/** `org_id` and `orgId` are one name. */
-const bare = (name = ''): string => name.replace(/^.*[./:]|[_-]/g, '').toLowerCase()
-
-/** Finds `org ?? null`, `org === null`, `org ? a : b` and the like in source text. */
-const emptyCase = /\b(\w+)['"\]\s]*(?:(?:\?\?|\|\||[!=]==?)\s*(null\b|''|"")|\?(?![.?]))/g
-
 /**
  * Says where a run has passed on a claim with the value `empty`, or may have.
  * @param names The claims with that value which the run has read.
@@ -102,12 +97,9 @@ export async function passedClaim(
   const absent = (await runWith(names, undefined)).places
   open = open.filter(place => lost(absent, place))
   if (open.length === 0) return undefined
-  // No run tells `org` from `org === null ? null : org`, nor from `org ?? null` behind a schema.
-  const cases = [...source.matchAll(emptyCase)].filter(
-    ([, , value]) => !value || (value === 'null') === (empty === null),
-  )
-  const casesOf = (name: string) => cases.filter(match => bare(match[1]) === bare(name))
-  const isCompared = names.flatMap(casesOf).some(match => match[0].includes('='))
+  const cases = casesIn(source, empty)
+  const casesOf = (name: string) => cases.filter(one => one.name === bare(name))
+  const isCompared = names.flatMap(casesOf).some(one => one.isComparison)
   const found = open.find(place => gained(absent, place, undefined))
   if (found !== undefined && !isCompared) return verdict(found, names, true)
   // The code has checked a type. One claim changes at a time, because another may end the run.
@@ -127,9 +119,9 @@ export async function passedClaim(
     }
     // No other value gets as far as these lookups, so only the field's name is left to go by.
     for (const place of untold) {
-      const { at, fields } = first.get(place)![0]!
-      if (at.endsWith('.eq')) continue
-      if (!isMeant && fields.some(field => bare(field) === bare(name))) return verdict(place, [name], true)
+      const operand = first.get(place)![0]!
+      if (operand.at.endsWith('.eq')) continue
+      if (!isMeant && isNamed(operand, name)) return verdict(place, [name], true)
       doubt ??= verdict(place, [name], false)
     }
   }

@@ -18,8 +18,11 @@ export interface Operand {
 
 export const isEmpty = (value: unknown): boolean => (value ?? '') === ''
 
+/** `org_id`, `orgId` and `https://example.com/orgId` are one name. */
+export const bare = (name = ''): string => name.replace(/^.*[./:]|[_-]/g, '').toLowerCase()
+
 export const isNamed = ({ fields }: Operand, claim: string): boolean =>
-  fields.some(one => one === claim || one?.endsWith(`.${claim}`))
+  fields.some(one => one !== undefined && bare(one) === bare(claim))
 
 export function* operandsOf(lookup: Lookup, definition: Definition | undefined, userId: string): Iterable<Operand> {
   const isOpenWith = (values: unknown): boolean => !(isArray(values) && values.includes(userId))
