@@ -61,6 +61,13 @@ test.each<[string, string | Buffer, ...string[]]>([
   })
 })
 
+test('a number among stored dates gets a note, and a text that becomes a date gets none', async () => {
+  await imported(JSON.stringify({ id: 1, paid: day, due: day }), '--key', 'id')
+  const { err, stored } = await imported('{"id":2,"paid":1767225600,"due":"2026-02-01"}')
+  expect(stored[1]).toEqual({ id: 2, paid: 1767225600, due: day })
+  expect(err.match(/"\w+" is stored as \w+/g)).toEqual(['"paid" is stored as number'])
+})
+
 test('types come from the schema, and without it from the stored documents', async () => {
   const rules = withRules(`id: z.string(), n: z.number().optional(), big: z.bigint(), ok: z.boolean(), at: z.date(),
     tags: z.array(z.number()), note: z.string()`)
@@ -129,6 +136,10 @@ describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth =
     ['z.coerce.number()', '9007199254740993', refused('lose digits')],
     ['z.coerce.date()', '01/02/2026', refused('--dates')],
     ['z.coerce.date()', Date.parse(day.$date), { v: day }],
+    ['z.coerce.date()', -86_400_000 * 365, { v: { $date: '1969-01-01T00:00:00.000Z' } }],
+    ['z.coerce.date()', Date.parse(day.$date) / 1000, refused('milliseconds')],
+    ['z.coerce.date()', Date.parse(day.$date) * 1000, refused('milliseconds')],
+    ['z.coerce.date()', 20260201, refused('milliseconds')],
     ['z.array(z.date())', ['1 Feb 2026'], { v: [day] }],
     ['z.bigint()', 5, { v: { $bigint: '5' } }],
     ['z.number()', '12.50', { v: 12.5 }],

@@ -68,9 +68,11 @@ export async function destinationIn(
     const usual = schema === undefined && given === undefined ? stored.get(placeOf(path)) : undefined
     const isLacking = usual === 'date' || usual === 'bigint'
     const own = typeOf(value) ?? usual
-    if (usual !== undefined && own !== usual && !isLacking && usual !== 'json' && !noted.has(name)) {
+    const isConverted = isLacking && (own === 'string' || (usual === 'bigint' && Number.isSafeInteger(value)))
+    if (usual !== undefined && own !== usual && !isConverted && usual !== 'json' && !noted.has(name)) {
       noted.add(name)
-      note(`"${name}" is stored as ${own}, unlike in other documents; --type "${name}=${usual}" would convert it`)
+      const fix = isLacking ? 'refuse' : 'convert'
+      note(`"${name}" is stored as ${own}, unlike in other documents; --type "${name}=${usual}" would ${fix} it`)
     }
     const type = given ?? (isLacking ? usual : undefined)
     const isFixed = given !== undefined || schema === undefined
