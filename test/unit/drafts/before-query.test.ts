@@ -60,6 +60,7 @@ it.each([true, false])('a later draft outlasts every batch (atomic: %s)', async 
   await tasks.putMany(Array.from({ length: 300 }, (_, id) => ({ id, done: false })))
   for (const write of [
     () => tasks.updateMany({}, { done: true }, { atomic }),
+    () => tasks.updateMany({}, (async (task: object) => ({ ...task, done: true })) as never, { atomic }),
     () => tasks.deleteMany({}, { atomic }),
   ]) {
     await Promise.all([write(), db.draft.tasks.put({ id: 299, done: false }).committed])

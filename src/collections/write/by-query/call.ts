@@ -34,6 +34,8 @@ const keysWanted = batchOpsMax / 2
 const bytesWanted = { peer: 2 * 1024 * 1024, guest: 128 * 1024 } as const
 /** The time that a batch may take beyond the fastest one. A host rations the time for rules. */
 const msWanted = { peer: 2_500, guest: 500 } as const
+/** A change that takes longer for one document may be waiting for a later draft. */
+const stalledMs = 1_000
 
 export class QueryCall {
   private readonly space: CollectionSpace
@@ -72,10 +74,17 @@ export class QueryCall {
       admitWrites?.()
       drafts?.admitLater()
     }
+    // An async change may wait for a later write, which would otherwise wait for this call.
+    const onAsync = (result: Promise<unknown>): void => {
+      admitWrites!()
+      if (drafts === undefined) return
+      const cancel = space.core.clock.after(Math.min(stalledMs, options.timeoutMs / 4), admitLater)
+      result.then(cancel, cancel)
+    }
     try {
       admitWrites = await space.order.alone(space, definition, options.timeoutMs, signal)
       if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
-      const write = admittingIfAsync(this.write, admitLater)
+      const write = reportingAsync(this.write, onAsync)
       // A direct write would time out behind many batches, but a draft can wait.
       if (this.given.atomic === false) await this.inBatches(write, (await this.select(admitWrites)).groups())
       else this.report(await this.commit(write))
@@ -226,12 +235,11 @@ export class QueryCall {
   }
 }
 
-/** An async change may wait for a later write, which would otherwise wait for its call. */
-function admittingIfAsync(write: QueryWrite, admitLater: () => void): QueryWrite {
+function reportingAsync(write: QueryWrite, onAsync: (result: Promise<unknown>) => void): QueryWrite {
   if (typeof write.change !== 'function') return write
   const change = (document: Fields): unknown => {
     const result = (write.change as typeof change)(document)
-    if (result instanceof Promise) admitLater()
+    if (result instanceof Promise) onAsync(result)
     return result
   }
   return { ...write, change }
