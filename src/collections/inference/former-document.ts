@@ -10,7 +10,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { placeOf } from '../schema/field-tree.ts'
 import { issueOf } from '../schema/validation.ts'
 import { type Place, watchedRun } from '../schema/watched-fields.ts'
-import { Probes, standIn } from './probes.ts'
+import { Probes, standIn, varied } from './probes.ts'
 import { wordsOf } from './without-base.ts'
 
 /** An input with values that its author declares, and that this schema does not. */
@@ -138,9 +138,20 @@ export async function formerDocument(stripped: Stripped): Promise<Former> {
     run = await watched(stripped, input)
   }
   const result = await probes.run(input)
-  const converted = keptAndAsked().filter(
-    name => isSame(fieldOf(given, name), fieldOf(stored, name)) && !isSame(input[name], fieldOf(result, name)),
-  )
+  /** Whether another value of a written field puts the stored one there, whatever this field was. */
+  const mayBeHidden = async (name: string): Promise<boolean> => {
+    for (const path of paths.filter(one => one.length === 1)) {
+      const value = valueAt(input, path)
+      for (const other of [value ? undefined : true, varied(value), ...probes.literals]) {
+        const made = await probes.run({ ...withValueAt(input, path, other), [name]: varied(input[name]) })
+        if (isSame(fieldOf(made, name), input[name])) return true
+      }
+    }
+    return false
+  }
+  const converted: string[] = []
+  for (const name of keptAndAsked().filter(one => isSame(fieldOf(given, one), fieldOf(stored, one))))
+    if (!isSame(input[name], fieldOf(result, name)) || (await mayBeHidden(name))) converted.push(name)
   const lost = distinct([...filled(), ...converted.map(name => [name])])
   const saw = (path: Path, how: 'read' | 'asked'): boolean =>
     (how === 'read' && run.hasFailed) ||

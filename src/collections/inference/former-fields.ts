@@ -13,8 +13,8 @@ import { fieldsOf, placeOf } from '../schema/field-tree.ts'
 import { carriedOut, probed } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { distinct, type Former, formerDocument, type Stripped } from './former-document.ts'
+import { mentionOf } from './mentions.ts'
 import { common, differences, drawn, matches, type Sample, standIn, touches, varied } from './probes.ts'
-import { wordsOf } from './without-base.ts'
 
 /** @throws VALIDATION */
 export async function assertConverted(all: readonly Stripped[]): Promise<void> {
@@ -29,18 +29,6 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
           `writes the former field "${path.join('.')}"; make it again, or let its mutator convert the argument`,
         )
   }
-}
-
-/** A name is discarded if it occurs only in `delete`, or in a pattern whose variable is unused. */
-function mentionOf(source: string, path: Path): 'none' | 'discarded' | 'used' {
-  const [name, words] = [path.at(-1), wordsOf(source)]
-  const countOf = (word: unknown): number => words.filter(one => one === word).length
-  if (countOf(name) === 0) return 'none'
-  const discards = source.matchAll(/[{,]\s*([\w$]+)(?:\s*:\s*([\w$]+))?\s*(?=[,}])|delete [\w$.]+\.([\w$]+)/g)
-  const unused = [...discards].filter(
-    ([, key, variable = key, deleted]) => deleted === name || (key === name && countOf(variable) === 1),
-  )
-  return unused.length === countOf(name) ? 'discarded' : 'used'
 }
 
 /** What `migrate` makes of the former document. */
@@ -83,10 +71,15 @@ async function isKept(former: Former, made: Made, path: Path): Promise<boolean> 
   const { places, isUsed, isChecked } = await placesOf(former, made, path, mention === 'used')
   const written = made.unlike.filter(({ place, wanted }) => !results.some(one => has(valueAt(one, place), wanted)))
   if (places.length > 0) {
-    const isConverted = places.some(place => !isSame(valueAt(given, place), valueAt(stored, place)))
-    return (
-      (isConverted || written.every(({ place }) => touches(places, place))) && hasEffect(former, made, path, places)
-    )
+    const isCarried = (place: Place): boolean => isSame(valueAt(given, place), valueAt(stored, place))
+    // No probe can name the entries that the former value had, and the written one lacks.
+    const hasEntries = typeof (valueAt(given, path) ?? {}) === 'object'
+    const isBeside = ([name, inner]: Place) => (inner === undefined ? hasEntries : touches(places, [name!]))
+    const left = made.unlike.filter(({ place, wanted }) => wanted === undefined && isCarried(place) && isBeside(place))
+    const isExplained =
+      !places.every(isCarried) ||
+      (written.every(({ place }) => touches(places, place)) && (await areDefaults(former, left)))
+    return isExplained && hasEffect(former, made, path, places)
   }
   if (mention === 'discarded' && !isUsed) return true
   // A schema in `migrate` asks for all fields, but its result is only a copy.
@@ -172,17 +165,18 @@ async function hasEffect(former: Former, { versions }: Made, path: Path, places:
   // The stored value of a place may have come from the former field.
   const unset = open.filter(place => isCarried(place) && !touches([place], placeOf(path)))
   const { made } = await carriedOut(probed(definition, open.reduce(withoutFieldAt, results[0]!)))
-  const isStored = (place: Place, wanted: unknown): boolean => {
+  const isStored = async (place: Place, wanted: unknown): Promise<boolean> => {
     const found = valueAt(given, place)
     if (value === undefined && found === undefined && !wanted) return true
     // No value equals the default, and also the empty value that a mutator has copied.
     if (wanted === undefined && (isSame(found, valueAt(made, place)) || (!value && found === value))) return true
-    return [given, ...results].some(one => isSame(wanted, valueAt(one, place)))
+    if ([given, ...results].some(one => isSame(wanted, valueAt(one, place)))) return true
+    return wanted !== undefined && !isCarried(place) && areDefaults(former, [{ place, wanted }])
   }
   for (const version of versions) {
     const wanted = await probes.run(unset.reduce(withoutFieldAt, version))
-    if (wanted === undefined ? version === input : !open.every(place => isStored(place, valueAt(wanted, place))))
-      return false
+    if (wanted === undefined && version === input) return false
+    for (const place of wanted ? open : []) if (!(await isStored(place, valueAt(wanted, place)))) return false
   }
   return true
 }

@@ -177,6 +177,10 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
 /** A put replaces what others have written, and an update without a base cannot know of it. */
 const isGuarded = ({ old, before }: Merging): boolean => old.write === 'update' && before !== undefined
 
+/** Whether the last step is a key of a map. */
+const isEntry = ({ definition }: Probes, place: Place): boolean =>
+  fieldsOf(definition).generalized(place).at(-1) !== place.at(-1)
+
 const placesOf = ({ copies, derived }: Route): Place[] => [...copies, ...derived]
 
 /** The value with a placeholder for each part that it leaves out, and its author declares. */
@@ -352,7 +356,8 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
       document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)
-      if (parent.length === 0 || !isRecord(change[name])) continue
+      const putsMap = old.write === 'put' && isEntry(probes, place)
+      if (parent.length === 0 || !(putsMap || isRecord(change[name]))) continue
       for (const entry of Object.keys(valueAt(current, parent) ?? {})) {
         const isKept = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
         if (!isKept && valueAt(result, [...parent, entry]) === undefined)
@@ -397,7 +402,7 @@ async function assertUncontested(merging: Merging, before: Sample, routes: reado
   const derived = routes.flatMap(route => route.derived)
   // No probe can name the entries that another writer has added to a map.
   const entries = differences(after.steady, current).filter(
-    place => fieldsOf(probes.definition).generalized(place).at(-1) !== place.at(-1) && touches(derived, [place[0]!]),
+    place => isEntry(probes, place) && touches(derived, [place[0]!]),
   )
   let contested = [...changed, ...derived, ...entries].filter(place => !touches(copies, place))
   for (const sample of [before, after]) {

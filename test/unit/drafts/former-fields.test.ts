@@ -14,12 +14,16 @@ interface Case {
   readonly stored: Row
 }
 
-/** Returns the document, and whether the write was refused. Another user may write first. */
+/**
+ * Returns the document, or the code of a refusal. Another user may write first. A change with an id
+ * is a put.
+ */
 async function outcomeOf({ before, after, migrate, stored }: Case, change: Row, other?: Row, isMutator = !other) {
   const start = await offlineDevice(rowsWith(before), { set: (tx, row: Row) => tx.collections.rows.update('a', row) })
   const { db } = await start()
   await db.collections.rows.put({ id: 'a', ...stored })
-  await (isMutator ? db.mutate.set(change) : db.draft.rows.update('a', change)).kept
+  const { rows } = db.draft
+  await (isMutator ? db.mutate.set(change) : 'id' in change ? rows.put(change as never) : rows.update('a', change)).kept
   await db.close()
   const release = rowsWith(after, { version: 2, migrate })
   const between = await start(box => Object.assign(box, { drafts: async () => [] }), release)
@@ -51,6 +55,33 @@ const drop = over({ text: 'a', ...flags }, 'text muted key', ({ seen: _, ...rest
 }))
 const day = over({ due: new Date(5) }, 'at', ({ id, due }) => ({ id, at: due?.getTime() }))
 const cityOf = (place?: Row) => place?.['city']
+const roles: Case = {
+  ...over({ users: ['ada', 'bob'] }, 'roles', ({ id, users }) => ({
+    id,
+    roles: Object.fromEntries((users as string[]).map(user => [user, 'editor'])),
+  })),
+  after: z.object({ id: z.string(), roles: z.record(z.string(), z.string()) }),
+}
+const flat = over({ place: { city: 'Ulm' } }, 'city', ({ place, ...rest }) => ({ ...rest, ...place }))
+const hidden = over({ gone: true, state: 'open' }, 'state', ({ id, gone, state }) => ({
+  id,
+  state: gone ? 'gone' : state,
+}))
+const minified = (more: string) =>
+  over(
+    { seen: 'yes', body: 'b', list: ['A'] },
+    'list text late',
+    new Function('c', `return ({seen:e,body:t,list:n,...r})=>({...r,text:t,list:n.map(e=>e.trim())${more}})`)('yes'),
+  )
+const checked: Case = {
+  before: z.object({ id: z.string(), list: z.array(z.object({ done: z.boolean() })) }),
+  after: z.object({
+    id: z.string(),
+    list: z.array(z.object({ ok: z.boolean().optional(), n: z.number().default(1) })),
+  }),
+  migrate: ({ id, list }) => ({ id, list: (list as Row[]).map(({ done }) => ({ ok: done })) }),
+  stored: { list: [{ done: false }] },
+}
 
 test.each<[string, Case, Row]>([
   ['null over a conditional rename', lead, { boss: null }],
@@ -83,6 +114,13 @@ test.each<[string, Case, Row]>([
     { ...lead, after: z.object({ id: z.string(), lead: z.string().default('nobody') }) },
     { boss: undefined },
   ],
+  ['a list that loses an entry of a map', roles, { users: ['ada'] }],
+  ['a list that loses all entries of a map', roles, { users: [] }],
+  ['a cleared object that migrate spreads', flat, { place: undefined }],
+  ['an emptied object that migrate spreads', flat, { place: {} }],
+  ['a flag that has hidden a field which stays', hidden, { gone: false }],
+  ['a variable that a minifier uses twice', minified(',late:e===c'), { seen: 'no' }],
+  ['elements that are not converted', checked, { list: [{ done: true }] }],
 ])('D29 a mutator is refused: %s', async (_, given, change) => {
   expect(await outcomeOf(given, change)).toBe('VALIDATION')
 })
@@ -93,6 +131,15 @@ test.each<[string, Case, Row, Row]>([
   ['a converted null', lead, { boss: null, lead: null }, { lead: null }],
   ['a value that is there', lead, { boss: 'Bo' }, { lead: 'Bo' }],
   ['a flag that hides the lost one', state, { muted: true, state: 'off' }, { state: 'off' }],
+  ['a list that a map has already', roles, { users: ['ada', 'bob'] }, { roles: { ada: 'editor', bob: 'editor' } }],
+  ['a converted flag that has hidden a field', hidden, { gone: false, state: 'open' }, { state: 'open' }],
+  ['a dropped field whose variable is reused', minified(''), { seen: 'no' }, { text: 'b', list: ['A'] }],
+  [
+    'converted elements with a new default',
+    checked,
+    { list: [{ done: true, ok: true }] },
+    { list: [{ ok: true, n: 1 }] },
+  ],
 ])('D29 a mutator commits: %s', async (_, given, change, row) => {
   expect(await outcomeOf(given, change)).toEqual(row)
 })
@@ -242,4 +289,11 @@ test.each<[string, Row, unknown]>([
 test('D11 an update writes an empty object again that another write has removed', async () => {
   const given = { ...nested, stored: { place: { inner: {} } } }
   expect(await outcomeOf(given, { place: { inner: {} } }, { place: {} })).not.toEqual({ place: {} })
+})
+
+test.each([[['ada']], [[]]])('D11 a put of %j replaces the map that migrate makes of it', async users => {
+  const other = { roles: { ada: 'editor', bob: 'editor', eve: 'editor' } }
+  expect(await outcomeOf(roles, { id: 'a', users }, other)).toEqual({
+    roles: Object.fromEntries(users.map(user => [user, 'editor'])),
+  })
 })
