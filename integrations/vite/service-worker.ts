@@ -15,7 +15,16 @@ import { chunkWith, partOf, workerIn } from './package-files.ts'
 const workerFile = 'service-worker.js'
 /** A file, because a Content Security Policy may forbid scripts in the page. */
 const registerFile = 'register-service-worker.js'
-const registerText = `navigator.serviceWorker?.register(new URL('${workerFile}', document.currentScript.src))\n`
+/**
+ * A browser looks for a new build only at a navigation. A tab that stays open would then store data
+ * which its stored page cannot read. It retries, because pages are published after their hosts.
+ */
+const registerText = `{
+  const registering = navigator.serviceWorker?.register(new URL('${workerFile}', document.currentScript.src))
+  const update = () => registering?.then(registration => registration.update()).catch(() => {})
+  addEventListener('harmonydb outdated', () => update() && setInterval(update, 60000), { once: true })
+}
+`
 
 export function serviceWorkerPlugin(): Plugin {
   let config: ResolvedConfig

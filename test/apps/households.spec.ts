@@ -124,6 +124,8 @@ test('flatmates share a board, online and offline, until one moves out', async (
     await shows(ada, '.waits')
     await reconnect(bobLine, bob)
     await shows(bob, 'h2', 'There is a new version')
+    const caches = () => bob.run(async () => (await window.caches.keys()).length)
+    await expect.poll(caches, 'the old tab stores the new build').toBe(2)
     await loadNewBuild(bob, app.folder)
     await column(bob, 'Waiting', 'Dishes')
     for (const tab of [ada, bob]) await column(tab, 'To do', 'Buy soap', 'From the old tab')

@@ -92,7 +92,11 @@ export async function openInPage<C extends CollectionDefinitions, M>(
       options.collections &&
       (await loadPart(() => import('../../../src/collections/layer.ts'), 'collectionLayer')).collectionLayer(
         options.collections,
-        tell,
+        event => {
+          // For the service worker of the Vite plugin.
+          if (event.type === 'outdated') dispatchEvent(new Event('harmonydb outdated'))
+          tell?.(event)
+        },
         !isGuest(cluster),
         warn,
       )
