@@ -138,7 +138,7 @@ export async function formerDocument(stripped: Stripped): Promise<Former> {
     run = await watched(stripped, input)
   }
   const result = await probes.run(input)
-  /** Whether another value of a written field puts the stored one there, whatever this field was. */
+  /** Whether another value of a written field gives the stored one, whatever this field was. */
   const mayBeHidden = async (name: string): Promise<boolean> => {
     for (const path of paths.filter(one => one.length === 1)) {
       const value = valueAt(input, path)
