@@ -168,6 +168,7 @@ const count = (tx: Transaction, query: object) => filesIn(tx).count!(query)
 const inTeam = (tx: Transaction, team: unknown) => count(tx, { where: { team } })
 const parsed = (tx: Transaction, name: string, type: z.ZodType) => type.nullable().parse(tx.who.claims[name])
 const fixed = z.enum(['x'])
+const orEmpty = (org: unknown) => org ?? { eq: null }
 
 test('a call fails on evidence or by the name, and warns once where neither decides', async () => {
   const calls: Record<string, Record<string, (tx: Transaction) => unknown>> = {
@@ -187,6 +188,11 @@ test('a call fails on evidence or by the name, and warns once where neither deci
       comment: Object.assign((tx: Transaction) => inTeam(tx, schema.parse(tx.who.claims).org), {
         toString: () => 'tx => { // Has the user claims.org?\n return inTeam(tx, schema.parse(tx.who.claims).org) }',
       }),
+      otherPurpose: tx => {
+        const { org } = schema.parse(tx.who.claims)
+        if (org && tx.who.id === 'a') throw new Error('is this the right org?')
+        return count(tx, { where: { team: org, owner: { not: tx.who.id }, gone: null } })
+      },
       absentSpelling: tx => inTeam(tx, tx.who.claims['https://example.com/TEAM']),
     },
     runs: {
@@ -197,6 +203,7 @@ test('a call fails on evidence or by the name, and warns once where neither deci
         await tx.get('k')
         return team ? count(tx, { index: 'byTeam', eq: [team] }) : inTeam(tx, null)
       },
+      helper: tx => inTeam(tx, orEmpty(schema.parse(tx.who.claims).org)),
       many: tx => z.record(z.string(), z.string().nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
     },
     warns: {
@@ -211,6 +218,11 @@ test('a call fails on evidence or by the name, and warns once where neither deci
         const where: { team: string | null } = { team: null }
         if (org) where.team = org
         return count(tx, { where })
+      },
+      indirect: tx => {
+        const result = schema.safeParse(tx.who.claims)
+        const { org: own } = result.data!
+        return inTeam(tx, own ?? null)
       },
       tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
     },

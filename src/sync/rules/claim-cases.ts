@@ -1,40 +1,45 @@
 /**
- * Finds where the source text of a function tests an empty claim. No run tells `org` from
- * `org === null ? null : org`, nor from `org ?? null` behind a schema.
+ * Finds whether the source text of a function has a case for an empty claim. No run tells `org`
+ * from `org === null ? null : org`, nor from `org ?? null` behind a schema. Code that means the
+ * empty value tests the claim, and also writes that value out.
  */
 import { bare } from './operands.ts'
 
-export interface Case {
-  /** The claim, as `bare` gives it. */
-  readonly name: string
-  /** The test also tells the empty value from an absent claim. */
-  readonly isComparison: boolean
-}
-
-const comments = /\/\*[\s\S]*?\*\/|(?<!:)\/\/.*/g
-/** `{ org } = parse(who.claims)` and `claims: { org }`, but not the result of a lookup. */
-const bindings =
-  /([\w$]+|\{[^=;]*\})\s*=(?![=>]|[^;\n]*collections)[^;\n]*(?:claims|\bwho\b(?!\.id))|claims\s*:\s*([\w$]+|\{[^}]*)/gi
-/** A name with its owners, such as `who.claims.org`, and what stands before and after it. */
+const textsAndComments = /(['"`])(?:\\.|(?!\1)[^\\])*\1|\/\*[\s\S]*?\*\/|\/\/.*/g
 const tests =
-  /(?<before>!|\bif\s*\(|[.'"/])?(?<path>[\w$]+(?:\??\.[\w$]+)*)['"\]\s]*(?=(?<sign>\?\?|\|\||[!=]==?)\s*(?<value>null\b|''|"")|(?<after>\?(?![.?])|&&|\))|)/g
+  /(?<prefix>!|\bif\s*\()?(?:[\w$]+\??\.)*(?<name>[\w$]+)\s*(?<next>(?:\?\?|\|\||[!=]==?)\s*(?:null\b|'')|\?(?![.?])|&&|\))?/g
+const literals = /(?:(?<other>[!=]=|\breturn)|[{,]\s*(?<key>[\w$]+)\s*:)?\s*(?<value>\bnull\b|'')/g
 
-const wordsOf = (text = ''): string[] => text.match(/[\w$]+/g) ?? []
+/** Without comments and texts, except for empty texts, and with `.org` for `['org']`. */
+const codeOf = (source: string): string =>
+  source
+    .replace(/(?<=[\w$)\]])\[(['"`])([^'"`\n]+)\1]/g, (_, __, key) => `.${bare(key)}`)
+    .replace(textsAndComments, (text, quote) => (quote && text.length === 2 ? "''" : ' '))
 
-/** @param empty `null` or `''`. */
-export function casesIn(source: string, empty: unknown): Case[] {
-  const code = source.replace(comments, '')
-  const holders = new Set([
-    'claims',
-    ...[...code.matchAll(bindings)].flatMap(([, own, inner]) => wordsOf(own ?? inner)),
-  ])
-  return [...code.matchAll(tests)].flatMap(({ groups }) => {
-    const { before = '', path, sign, value, after } = groups!
-    const words = wordsOf(path)
-    const isCondition = before === '!' || (after === ')' ? before.startsWith('if') : after !== undefined)
-    const isTested = value === undefined ? isCondition : (value === 'null') === (empty === null)
-    // The owner in `parse(claims).org` and in `claims['org']` is not part of the path.
-    const isClaim = /[.'"/]/.test(before) || words.some(word => holders.has(word))
-    return isTested && isClaim ? [{ name: bare(words.at(-1)), isComparison: sign?.includes('=') === true }] : []
+/**
+ * `compared`: the test also tells the empty value from an absent claim.
+ * @param empty `null` or `''`.
+ * @param fields Those for which a lookup has that value.
+ */
+export function caseOf(
+  source: string,
+  claim: string,
+  empty: unknown,
+  fields: readonly (string | undefined)[],
+): 'compared' | 'tested' | undefined {
+  const [code, literal] = [codeOf(source), empty === null ? 'null' : "''"]
+  const keys = ['eq', ...fields].map(bare)
+  const isWritten = [...code.matchAll(literals)].some(
+    ({ groups }) => groups!.value === literal && !groups!.other && keys.includes(bare(groups!.key ?? 'eq')),
+  )
+  if (!isWritten) return undefined
+  // A pattern may rename the claim, as a minifier does.
+  const renamed = [...code.matchAll(/([\w$]+)\s*:\s*([\w$]+)/g)].filter(([, key]) => bare(key) === bare(claim))
+  const names = [claim, ...renamed.map(([, , variable]) => variable)].map(bare)
+  const found = [...code.matchAll(tests)].flatMap(({ groups }) => {
+    const { prefix, name, next = '' } = groups!
+    const isTest = prefix === '!' || (next === ')' ? prefix : ['?', '&&'].includes(next) || next.endsWith(literal))
+    return isTest && names.includes(bare(name)) ? [next] : []
   })
+  return found.some(next => next.includes('=')) ? 'compared' : found.length > 0 ? 'tested' : undefined
 }

@@ -6,8 +6,8 @@
 import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'
 import { isArray } from '../../core-ports/options.ts'
-import { casesIn } from './claim-cases.ts'
-import { bare, isEmpty, isNamed, type Operand } from './operands.ts'
+import { caseOf } from './claim-cases.ts'
+import { isEmpty, isNamed, type Operand } from './operands.ts'
 
 /** The open operands of one run, by their place. The first line of a place is for the operator. */
 export class Places extends Map<string, Operand[]> {
@@ -97,21 +97,21 @@ export async function passedClaim(
   const absent = (await runWith(names, undefined)).places
   open = open.filter(place => lost(absent, place))
   if (open.length === 0) return undefined
-  const cases = casesIn(source, empty)
-  const casesOf = (name: string) => cases.filter(one => one.name === bare(name))
-  const isCompared = names.flatMap(casesOf).some(one => one.isComparison)
-  const found = open.find(place => gained(absent, place, undefined))
-  if (found !== undefined && !isCompared) return verdict(found, names, true)
+  const caseAt = (place: string, name: string) => caseOf(source, name, empty, first.get(place)![0]!.fields)
+  const found = open.find(
+    place => gained(absent, place, undefined) && !names.some(name => caseAt(place, name) === 'compared'),
+  )
+  if (found !== undefined) return verdict(found, names, true)
   // The code has checked a type. One claim changes at a time, because another may end the run.
   let doubt: ReturnType<typeof verdict> | undefined
   for (const name of names) {
-    const isMeant = casesOf(name).length > 0
+    const isMeant = (place: string): boolean => caseAt(place, name) !== undefined
     let untold = open
     for (const standIn of standIns) {
       if (untold.length === 0) break
       const { places, hasReturned } = await runWith([name], standIn)
       const passed = untold.find(place => gained(places, place, standIn))
-      if (passed !== undefined && !isMeant) return verdict(passed, [name], true)
+      if (passed !== undefined && !isMeant(passed)) return verdict(passed, [name], true)
       if (passed !== undefined) doubt ??= verdict(passed, [name], false)
       // The code has accepted the value, and has another branch for it.
       const isUsed = hasReturned && [...places.keys()].some(place => count(places, place, one => one === standIn) > 0)
@@ -121,7 +121,7 @@ export async function passedClaim(
     for (const place of untold) {
       const operand = first.get(place)![0]!
       if (operand.at.endsWith('.eq')) continue
-      if (!isMeant && isNamed(operand, name)) return verdict(place, [name], true)
+      if (!isMeant(place) && isNamed(operand, name)) return verdict(place, [name], true)
       doubt ??= verdict(place, [name], false)
     }
   }
