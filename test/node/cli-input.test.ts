@@ -73,6 +73,12 @@ describe('keys and values as text', () => {
     expect(read.date.getTime()).toBeNaN()
   })
 
+  test('a date is refused if JavaScript would read another day', () => {
+    const isRead = (text: string) => parseValue(JSON.stringify({ $date: text })).ok
+    expect(['01/02/2026', '1.2.2026', '2026-02-30', '2026-04-31T10:00Z'].filter(isRead)).toEqual([])
+    expect(['02/13/2026', '2028-02-29', '2026-01-31T23:00-05:00', 'Feb 1, 2026'].every(isRead)).toBe(true)
+  })
+
   test('arrays keep their named properties, and objects that look like that stay objects', () => {
     const match = Object.assign(['a', undefined, { $array: [[1], [['x', 2]]] }], { index: 3 })
     for (const original of [match, { match }, { $array: [[], [['x', 1]]] }, { $array: [[1], []] }, { $array: 1 }])

@@ -258,7 +258,15 @@ function decodeDate(content: unknown): Result<unknown> {
   if (content === null) return ok(new Date(Number.NaN))
   if (typeof content !== 'string' && typeof content !== 'number') return malformed('$date')
   const date = new Date(content)
-  return Number.isNaN(date.getTime()) ? malformed('$date') : ok(date)
+  return Number.isNaN(date.getTime()) || isMisread(`${content}`) ? malformed('$date') : ok(date)
+}
+
+/** JavaScript takes 01/02/2026 for January, and 30 February for March. */
+function isMisread(text: string): boolean {
+  const [, first, second] = /^\s*(\d\d?)[-/.](\d\d?)[-/.]\d/.exec(text)?.map(Number) ?? []
+  if (first !== undefined) return first !== second && second! <= 12
+  const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? []
+  return day !== undefined && !new Date(day).toJSON()?.startsWith(day)
 }
 
 /** Missing in older platforms. */

@@ -69,9 +69,13 @@ function read(
 const isNo = (type: FieldType, text: string): Result<unknown> =>
   invalidValue(`${JSON.stringify(text.slice(0, 80))} is no ${type === 'json' ? 'JSON array or object' : type}`)
 
-/** Seconds and 20260201 would give early 1970, and microseconds a year after 9999. */
-const isMilliseconds = (time: number): boolean =>
-  time === 0 || (Math.abs(time) >= 1e10 && Math.abs(time) < Date.UTC(10_000, 0))
+/** Booleans, seconds and 20260201 would give early 1970, and microseconds a year after 9999. */
+export const isNoTime = (value: unknown): boolean =>
+  typeof value === 'boolean' ||
+  (typeof value === 'number' && value !== 0 && (Math.abs(value) < 1e10 || Math.abs(value) >= Date.UTC(10_000, 0)))
+
+export const noTime = (value: unknown): string =>
+  `${value} is no date; write it in ISO 8601, or as milliseconds since 1970`
 
 /** How the values at one place of the documents are read. */
 export interface Column {
@@ -176,8 +180,7 @@ export function fieldAt(
     as(type) {
       // The schema may take a number for the milliseconds of a date. 20260201 is no such text.
       if (type === 'date' && /^\d{13}$/.test(text)) return is(Number(text))
-      if (type === 'date' && typeof value === 'number' && !isMilliseconds(value))
-        return invalidValue(`${text} is no date; write it in ISO 8601, or as milliseconds since 1970`)
+      if (type === 'date' && isNoTime(value)) return invalidValue(noTime(value))
       return readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value))
     },
     note: (kind, predicate) =>

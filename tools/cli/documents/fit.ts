@@ -12,7 +12,7 @@ import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { fieldTypes } from '../import-input.ts'
-import { type Field, isBlank, nameOf, typeOf } from './fields.ts'
+import { type Field, isBlank, isNoTime, nameOf, noTime, typeOf } from './fields.ts'
 import { Trials, twinsOf } from './trials.ts'
 import type { Validator } from './validator.ts'
 
@@ -163,6 +163,8 @@ class Losses {
    */
   async find(choice: Choice, made: unknown, hasPlace: boolean): Promise<string | undefined> {
     const { field, value } = choice
+    if (isNoTime(value) && made instanceof Date && made.getTime() === Number(value))
+      return `${field.path.join('.')}: ${noTime(value)}`
     const isShaped = choice.parts.size > 0 && choice.isShapedLike(made)
     if (value === undefined ? made !== undefined || this.saysUndefined : !choice.isKeptIn(made)) {
       const trials = await Trials.of(this.schema, this.row, field.path)
