@@ -115,8 +115,8 @@ export async function formerDocument(stripped: Stripped): Promise<Former> {
     return isRecord(parent) && !Object.hasOwn(parent, place.at(-1)!) && isFormer(place)
   }
   let run = await watched(stripped, input)
-  const keptAndAsked = (): string[] =>
-    [...(run.objects.get('[]')?.asked ?? [])].filter(
+  const keptAndAsked = (more: readonly string[] = []): string[] =>
+    [...new Set([...(run.objects.get('[]')?.asked ?? []), ...more])].filter(
       name => Object.hasOwn(input, name) && name !== definition.key && !(name in change) && !isFormer([name]),
     )
   for (let round = 0; round < roundsMax; round++) {
@@ -150,7 +150,7 @@ export async function formerDocument(stripped: Stripped): Promise<Former> {
     return false
   }
   const converted: string[] = []
-  for (const name of keptAndAsked().filter(one => isSame(fieldOf(given, one), fieldOf(stored, one))))
+  for (const name of keptAndAsked(words).filter(one => isSame(fieldOf(given, one), fieldOf(stored, one))))
     if (!isSame(input[name], fieldOf(result, name)) || (await mayBeHidden(name))) converted.push(name)
   const lost = distinct([...filled(), ...converted.map(name => [name])])
   const saw = (path: Path, how: 'read' | 'asked'): boolean =>

@@ -33,6 +33,7 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
 
 /** What `migrate` makes of the former document. */
 interface Made {
+  readonly steady: Fields
   /** The input, and the same with other values for the lost fields. */
   readonly versions: readonly Fields[]
   /** The places that differ from the write's result in all versions, with their values. */
@@ -61,7 +62,7 @@ async function madeOf({ probes, input, paths, lost, given, results }: Former, sa
         !touches(explained, place) && (wanted === undefined || !isSame(wanted, valueAt(input, place))),
     )
     .filter(({ place, wanted }) => ![given, ...results].some(one => matches(wanted, valueAt(one, place))))
-  return { versions: distinct(versions), unlike, silent }
+  return { steady: sample.steady, versions: distinct(versions), unlike, silent }
 }
 
 /** Whether the write of this field loses nothing. */
@@ -71,14 +72,10 @@ async function isKept(former: Former, made: Made, path: Path): Promise<boolean> 
   const { places, isUsed, isChecked } = await placesOf(former, made, path, mention === 'used')
   const written = made.unlike.filter(({ place, wanted }) => !results.some(one => has(valueAt(one, place), wanted)))
   if (places.length > 0) {
-    const isCarried = (place: Place): boolean => isSame(valueAt(given, place), valueAt(stored, place))
-    // No probe can name the entries that the former value had, and the written one lacks.
-    const hasEntries = typeof (valueAt(given, path) ?? {}) === 'object'
-    const isBeside = ([name, inner]: Place) => (inner === undefined ? hasEntries : touches(places, [name!]))
-    const left = made.unlike.filter(({ place, wanted }) => wanted === undefined && isCarried(place) && isBeside(place))
+    const isConverted = places.some(place => !isSame(valueAt(given, place), valueAt(stored, place)))
     const isExplained =
-      !places.every(isCarried) ||
-      (written.every(({ place }) => touches(places, place)) && (await areDefaults(former, left)))
+      isConverted ||
+      (written.every(({ place }) => touches(places, place)) && !(await mayLeaveEntries(former, made, path, places)))
     return isExplained && hasEffect(former, made, path, places)
   }
   if (mention === 'discarded' && !isUsed) return true
@@ -96,6 +93,21 @@ async function isKept(former: Former, made: Made, path: Path): Promise<boolean> 
   }
   // Only another function can use a copy of it. So `migrate` itself has to write what differs.
   return !saw(path, 'read') || written.every(({ place }) => mentionOf(probes.source, place) !== 'none')
+}
+
+/** No probe can name the entries that the former value had, and the written one lacks. */
+async function mayLeaveEntries(former: Former, made: Made, path: Path, places: readonly Place[]): Promise<boolean> {
+  const { given, stored, isNew } = former
+  const added = places.filter(one => valueAt(made.steady, one) === undefined && (one.length > 1 || !isNew(one)))
+  // In a kept field, they look like its own.
+  if (added.some(([name, entry]) => entry !== undefined && name !== path[0] && !isNew([name!]))) return true
+  const left = made.unlike.filter(
+    ({ place, wanted }) =>
+      wanted === undefined &&
+      isSame(valueAt(given, place), valueAt(stored, place)) &&
+      added.some(one => isSame(one.slice(0, -1), place.slice(0, -1))),
+  )
+  return !(await areDefaults(former, left))
 }
 
 /** Whether a value has all the parts that `migrate` has written, and has not drawn. */
@@ -131,7 +143,7 @@ async function placesOf({ probes, input }: Former, { versions }: Made, path: Pat
   const isFound = (place: Place): boolean => places.some(one => one.every((step, i) => step === place[i]))
   let [isUsed, isCompared, isChecked] = [false, false, true]
   const spy = standIn(() => (isUsed = true))
-  const others = [value ? undefined : true, varied(value), spy]
+  const others = [value ? undefined : true, varied(value), spy, ...(isRecord(value) ? [{ ...value, '~': '~' }] : [])]
   for (const version of versions) {
     const first = await probes.run(version)
     const values = isNamed && version === input ? [...others, ...probes.othersThan(value)] : others

@@ -356,7 +356,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
       document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)
-      const putsMap = old.write === 'put' && isEntry(probes, place)
+      const putsMap = old.write === 'put' && isArray(change[name]) && isEntry(probes, place)
       if (parent.length === 0 || !(putsMap || isRecord(change[name]))) continue
       for (const entry of Object.keys(valueAt(current, parent) ?? {})) {
         const isKept = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
@@ -396,13 +396,15 @@ async function namesAfter({ probes, old, before, after }: Merging, name: string,
 
 /** Each derived place has to be stored as the base has it, or as this update wants it. */
 async function assertUncontested(merging: Merging, before: Sample, routes: readonly Route[]): Promise<void> {
-  const { probes, current, after } = merging
+  const { probes, current, change, after } = merging
   const copies = routes.flatMap(route => route.copies)
   const changed = [...differences(before.steady, after.steady), ...differences(after.steady, before.steady)]
   const derived = routes.flatMap(route => route.derived)
   // No probe can name the entries that another writer has added to a map.
+  const hasEntries = ({ name }: Route) => [change, before.input].some(one => isArray(one[name]) || isRecord(one[name]))
+  const maps = routes.filter(hasEntries).flatMap(route => route.derived)
   const entries = differences(after.steady, current).filter(
-    place => isEntry(probes, place) && touches(derived, [place[0]!]),
+    place => isEntry(probes, place) && touches(maps, [place[0]!]),
   )
   let contested = [...changed, ...derived, ...entries].filter(place => !touches(copies, place))
   for (const sample of [before, after]) {

@@ -67,6 +67,17 @@ const hidden = over({ gone: true, state: 'open' }, 'state', ({ id, gone, state }
   id,
   state: gone ? 'gone' : state,
 }))
+const spread = over({ gone: true, state: 'open' }, 'state', ({ gone, ...rest }) =>
+  gone ? { ...rest, state: 'gone' } : rest,
+)
+const united = over({ own: { a: 1 }, more: { b: 2, c: 3 } }, 'own', ({ more, ...rest }) => ({
+  ...rest,
+  own: { ...(rest['own'] as Row), ...(more as Row) },
+}))
+const prices: Case = {
+  ...over({ price: 1 }, 'prices', ({ id, price }) => ({ id, prices: { eur: price } })),
+  after: z.object({ id: z.string(), prices: z.record(z.string(), z.number()) }),
+}
 const minified = (more: string) =>
   over(
     { seen: 'yes', body: 'b', list: ['A'] },
@@ -119,6 +130,13 @@ test.each<[string, Case, Row]>([
   ['a cleared object that migrate spreads', flat, { place: undefined }],
   ['an emptied object that migrate spreads', flat, { place: {} }],
   ['a flag that has hidden a field which stays', hidden, { gone: false }],
+  ['the same beside a spread', spread, { gone: false }],
+  ['a map that loses an entry of a kept one', united, { more: { b: 2 } }],
+  [
+    'an object that loses a part, and that migrate spreads',
+    { ...flat, after: declaring('city', 'zip'), stored: { place: { city: 'Ulm', zip: 1 } } },
+    { place: { city: 'Ulm' } },
+  ],
   ['a variable that a minifier uses twice', minified(',late:e===c'), { seen: 'no' }],
   ['elements that are not converted', checked, { list: [{ done: true }] }],
 ])('D29 a mutator is refused: %s', async (_, given, change) => {
@@ -296,4 +314,13 @@ test.each([[['ada']], [[]]])('D11 a put of %j replaces the map that migrate make
   expect(await outcomeOf(roles, { id: 'a', users }, other)).toEqual({
     roles: Object.fromEntries(users.map(user => [user, 'editor'])),
   })
+})
+
+test.each([{ price: 3 }, { id: 'a', price: 3 }])('D11 %j keeps the entries that a new map has gained', async change => {
+  expect(await outcomeOf(prices, change, { prices: { eur: 1, usd: 2 } })).toEqual({ prices: { eur: 3, usd: 2 } })
+})
+
+test.each([[['a']], [null]])('D29 a renamed %j that is there commits beside an edited new field', async tags => {
+  const renamed = over({ tags }, 'labels due', ({ id, tags }) => ({ id, labels: tags }))
+  expect(await outcomeOf(renamed, { tags }, { due: 5 }, true)).toEqual({ labels: tags, due: 5 })
 })
