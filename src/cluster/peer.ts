@@ -444,6 +444,8 @@ export class Peer {
 
   /** A linearizable read, after which the replica may serve local reads. */
   catchUp(timeoutMs: number, done: Done): void {
+    // A peer that has stopped has no ticks, so the read would not even time out.
+    if (this.end !== undefined) return done(this.end.error)
     this.clients.reads.barrier(timeoutMs, error => {
       if (error === undefined) this.group.caughtUp()
       done(error)

@@ -136,7 +136,8 @@ export class HostedPeers {
       // Only its receiver sees how a snapshot gets on.
       const isSending = raft.progress.some(({ id, active, match }) => id !== raft.id && active && match === 0)
       const progress = `${raft.applied} ${receivedBytes} ${raft.progress.map(({ match }) => match)}`
-      if (isSending || progress !== last.progress) last = { progress, atMs: clock.now() }
+      if ((isSending && !core.peer.replica?.isStopped) || progress !== last.progress)
+        last = { progress, atMs: clock.now() }
       else if (clock.now() - last.atMs > patienceMs) throw noMajority()
       await this.pause(lookMs)
     }
