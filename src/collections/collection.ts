@@ -9,7 +9,6 @@ import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../core-ports/op
 import type { CoreReadOptions } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
-import { noteCollection } from '../database/equal-results.ts'
 import { Handle } from '../database/handle.ts'
 import { paced } from '../database/pacing.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
@@ -18,7 +17,7 @@ import { innerCall } from '../database/transaction/inner-writes.ts'
 import { encodeId, type Fields } from './format/layout.ts'
 import { storedFields } from './format/stored-document.ts'
 import { fieldOf } from './format/values.ts'
-import { noteRead } from './inference/migrated-document.ts'
+import { editable, noteRead } from './inference/migrated-document.ts'
 import { LiveCount } from './live/count.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live/query.ts'
 import { rewriteSome } from './maintenance/migration.ts'
@@ -226,7 +225,7 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
         return space.changes.remember(fields, row.timestamp())
       })
       first = found ?? []
-      if (definition.recent?.isStarted) for (const document of first) noteCollection(document, definition.edited)
+      for (const document of first) editable(document, definition)
       return found && view(Object.freeze(found))
     }
     return space.live(

@@ -12,7 +12,7 @@ export async function mount(host?: string): Promise<string[]> {
   const where = host === undefined ? { offline: true } : { cluster: { host, room: 'hall', create: true } }
   const db = await open({ name: 'inputs', ...where, collections, mutators })
   const { notes } = db.collections
-  const ids = ['one', 'put', 'mutator', 'row', 'function', 'vue']
+  const ids = ['one', 'put', 'mutator', 'row', 'function', 'index', 'vue']
   for (const id of ids) await notes.put({ id, text: '<>', parent: 'one' })
   const onInput = ({ target }: { readonly target: unknown }): void => {
     const { id, value: text } = target as HTMLInputElement
@@ -27,6 +27,9 @@ export async function mount(host?: string): Promise<string[]> {
       react.useLive(notes.live({ include: { parent: true } }))?.find(({ id }) => id === 'row'),
       react.useLive(db.live(['nested'], async state => ({ note: await state.collections.notes.get('function') })))
         ?.note,
+      react
+        .useLive(db.live(['index'], state => state.collections.notes.find({ where: { parent: 'one' } })))
+        ?.find(({ id }) => id === 'index'),
     ].map(note => note && h('input', { key: note.id, id: note.id, value: note.text, onChange: onInput }))
   const box = () => document.body.appendChild(document.createElement('div'))
   createRoot(box()).render(h(Inputs))

@@ -18,18 +18,21 @@ import { upgraded } from './revision.ts'
 export function documentOf(stored: StoredBytes, definition: Definition): Fields | Promise<Fields> {
   const fields = storedFields(stored, definition.name)
   noteRead(stored, fields, definition)
-  const edited = definition.recent?.isStarted ? definition.edited : undefined
-  return isOutdated(stored, definition) ? upToDate(stored, fields, definition, edited) : noteCollection(fields, edited)
+  return isOutdated(stored, definition) ? upToDate(stored, fields, definition) : editable(fields, definition)
 }
 
 /** A separate function, because its closures would cost each call of `documentOf` an object. */
-function upToDate(stored: StoredBytes, fields: Fields, definition: Definition, edited: Definition['edited']) {
+function upToDate(stored: StoredBytes, fields: Fields, definition: Definition) {
   const from = schemaVersionOf(stored)
   const migrate = (): Promise<Fields> => migrated(fields, from, definition)
   const found = definition.migrated?.recall(stored, fields, migrate) ?? migrate()
-  if (edited === undefined) return found
-  return found instanceof Promise ? found.then(one => noteCollection(one, edited)) : noteCollection(found, edited)
+  if (!definition.recent?.isStarted) return found
+  return found instanceof Promise ? found.then(one => editable(one, definition)) : editable(found, definition)
 }
+
+/** Lets a draft edit the document at once, wherever a live result has it. */
+export const editable = (document: Fields, { recent, edited }: Definition): Fields =>
+  recent?.isStarted ? noteCollection(document, edited) : document
 
 /** Drafts ask which documents the page has read. */
 export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, key, version }: Definition): void {

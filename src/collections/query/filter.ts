@@ -11,7 +11,7 @@ import type { EntryReader } from '../../core-ports/entries.ts'
 import { isRewritten } from '../format/index-state.ts'
 import type { Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { documentOf, noteRead, orStored, type ReadDocument } from '../inference/migrated-document.ts'
+import { documentOf, editable, noteRead, orStored, type ReadDocument } from '../inference/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import type { QueryPlan } from './plan.ts'
@@ -41,7 +41,7 @@ export function asStored(row: EntryReader, definition: Definition): Fields {
   const fields = storedFields(row, definition.name)
   // Only a guest notes its reads for drafts. A peer looks into its store instead.
   if (definition.isOfGuest) noteRead(row, fields, definition)
-  return fields
+  return editable(fields, definition)
 }
 
 export class Filter {
