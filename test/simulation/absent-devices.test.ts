@@ -107,9 +107,11 @@ test('FORK11 a merge brings back a space that the mover had yet to receive', asy
   expect(await run(tablet.db.space('late').get('key'))).toBe(1)
 })
 
-test('FORK11 keeps the rows of a space that a copy of the room has dropped as conflicts', async () => {
+test.each([false, true])('FORK11 the rows of a space that a copy has dropped are conflicts; move: %s', async moves => {
   const { laptop, phone, run, diary, ...w } = await household('copy')
+  if (moves) await run(phone.db.cluster.leave())
   await phone.close()
+  if (moves) await run(laptop.db.cluster.move())
   await run(laptop.db.cluster.leave())
   const link = await run(laptop.db.cluster.share({ via }))
   await run(diary().drop())

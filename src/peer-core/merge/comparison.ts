@@ -24,7 +24,7 @@ import { timerIdOf } from '../../core-ports/timer-rows.ts'
 import { unknownVersions } from '../../peer-files/lost-spaces.ts'
 import { readSpaces, type SpaceRows } from '../../raft-group/space-rows.ts'
 import { wholeMovesSince } from '../move/history-end.ts'
-import { hasSplitFrom, isApart, keepSplits, splitsRow } from '../move/splits.ts'
+import { isApart, isCopyFor, keepSplits, splitsRow } from '../move/splits.ts'
 import { outcome } from '../outcome.ts'
 import { finderIn } from './former-state.ts'
 import { divergenceOf, endOf, isForgotten, lacksCommitsOf, type SpaceBranch, unknownTo } from './provenance.ts'
@@ -174,7 +174,7 @@ export class Comparison {
     if (isAlone && splits !== undefined) await keepSplits(core, splits)
     const isCopy = await isApart(splits, core)
     const branch = file.branches.get(keyText(space))
-    const drop = branch && space.length > 0 && !isAlone ? await this.dropOf(branch) : undefined
+    const drop = branch && space.length > 0 && !isAlone ? await this.dropOf(branch, splits) : undefined
     if (peer !== life.peer)
       throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
     if (branch === undefined || drop !== undefined) return { fork: undefined, sureUpTo: 0, changes: drop ?? 'repeated' }
@@ -197,7 +197,10 @@ export class Comparison {
   }
 
   /** FORK11. Undefined: the room has this space, has never had it, or may have lost it. */
-  private async dropOf(branch: SpaceBranch): Promise<'dropped' | 'unproven' | undefined> {
+  private async dropOf(
+    branch: SpaceBranch,
+    splits: Uint8Array | undefined,
+  ): Promise<'dropped' | 'unproven' | undefined> {
     const { core, life, former } = this.host
     const { home } = this
     const shared = (await this.relationOf(none)).fork?.shared[0]
@@ -211,7 +214,7 @@ export class Comparison {
     const recoveries = Math.floor((list.at - shared) / unknownVersions)
     if (list.floor >= unknownVersions && recoveries > wholeMovesSince(this.file.origin, former)) {
       // The link of a copy does not say whether it has taken all spaces along.
-      return (await hasSplitFrom(core, this.file.origin, readDefaults)) ? 'unproven' : undefined
+      return (await isCopyFor(splits, core)) ? 'unproven' : undefined
     }
     // A drop raises the floor to the last version of its space. A fork uses versions twice.
     const isBehind = endOf(branch) <= list.floor && (!branch.isForked || this.end !== undefined)

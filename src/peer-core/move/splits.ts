@@ -38,9 +38,9 @@ export async function hasMergedBranches(rows: Pick<Data, 'getMany'>): Promise<bo
   return rawRows(await rows.getMany([branchesRow], locally))[0] !== undefined
 }
 
-/** Whether these data have split from this cluster. By default, it needs no network. */
-export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string, read = locally): Promise<boolean> {
-  const ids = await splitsIn(rows, read)
+/** Whether these data have split from this cluster. It needs no network. */
+export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string): Promise<boolean> {
+  const ids = await splitsIn(rows, locally)
   return ids.some((id, at) => at % 2 === 0 && id === cluster && ids[at + 1] !== cluster)
 }
 
@@ -48,4 +48,10 @@ export async function hasSplitFrom(rows: Pick<Data, 'getMany'>, cluster: string,
 export async function isApart(own: Uint8Array | undefined, room: Pick<Data, 'getMany'>): Promise<boolean> {
   const copy = own && decodeIds(own).at(-1)
   return copy !== undefined && !(await splitsIn(room, readDefaults)).includes(copy)
+}
+
+/** Whether the room has split off without this device. @param own As for `isApart`. */
+export async function isCopyFor(own: Uint8Array | undefined, room: Pick<Data, 'getMany'>): Promise<boolean> {
+  const copy = (await splitsIn(room, readDefaults)).at(-1)
+  return copy !== undefined && !(own && decodeIds(own).includes(copy))
 }
