@@ -158,3 +158,28 @@ test('drafts follow a merge elsewhere, after their data have come back from an i
   await w.join(link, 'merge', false)
   expect([await w.notesOf(third), w.listed()]).toEqual([`${edited} x=third`, ''])
 })
+
+test('a draft on the former data stays with them, while the device looks for another room', async () => {
+  const w = await world('seeking')
+  await w.cluster.run(w.phone.db.cluster.leave())
+  w.cluster.isolate('phone')
+  await w.cluster.run(joinOnOpen(coreOf(w.phone), { link: w.second }, true))
+  await w.cluster.run(w.phone.db.draft.notes.delete('a').kept)
+  w.cluster.heal()
+  await w.join(w.second, 'discard-local', false)
+  expect([await w.notesOf(w.other), w.listed()]).toEqual(['a=other b=other', 'ABSENT'])
+})
+
+test('a draft on a copy only adds, while the device looks for the first room', async () => {
+  const w = await world('seeking copy')
+  await w.cluster.run(w.phone.db.cluster.leave())
+  const [friend, copy] = [await w.device('friend'), await w.cluster.run(w.phone.db.cluster.share({ via }))]
+  await w.cluster.run(friend.db.cluster.join(copy))
+  await w.cluster.run(w.phone.db.cluster.leave())
+  w.cluster.isolate('phone')
+  await w.cluster.run(joinOnOpen(coreOf(w.phone), { link: w.first, onConflict: 'merge' }, true))
+  await w.cluster.run(w.phone.db.draft.notes.delete('a').kept)
+  w.cluster.heal()
+  await w.cluster.advance(30_000)
+  expect([await w.notesOf(w.laptop), w.listed()]).toEqual(['a=laptop b=laptop', 'ABSENT'])
+})

@@ -133,6 +133,7 @@ export interface View {
   readonly isAbandoned: boolean
   /** See `holdsRequests` in `cluster/life/health.ts`. */
   readonly holdsRequests: boolean
+  readonly hasData: boolean
   readonly hasOtherMembers: boolean
   readonly voters: CoreJoin['voters']
   /** Undefined in a room without a witness. */

@@ -53,13 +53,16 @@ export function onlyInserts(passages: readonly Passage[], link: string | undefin
   return passages.map(one => (one.takes === 'all' && names.includes(one.to) ? { ...one, takes: 'inserts' } : one))
 }
 
+/** On the way to another room, the user edits the former data, unless the app has given them up. */
+const showsFormerData = (view: View): boolean =>
+  view.stay?.onConflict === 'merge' || (view.stay?.onConflict !== 'discard-local' && view.hasData)
+
 /** @param link The stored link, which names the room's moves. */
 export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): DraftRooms {
   const { stay } = view
   const own = roomOfData(passages, view)
-  // Amid a call of `join` that merges, the user still edits the former data.
-  const isMerging = stay?.onConflict === 'merge' && stay.background !== true
-  const current = stay === undefined || (isMerging && own !== undefined) ? own : roomHash(stay.room)
+  const sought = stay === undefined ? own : roomHash(stay.room)
+  const current = own !== undefined && own !== sought && showsFormerData(view) ? own : sought
   if (current === undefined) return { current, left: [] }
   const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])
   for (const { room } of formerOf(link)) rooms.set(room, 'all')

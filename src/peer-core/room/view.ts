@@ -66,6 +66,9 @@ export const viewOf = ({ life, platform: { random }, copy }: Seen, stays: Stays)
   get holdsRequests() {
     return life.peer.holdsRequests
   },
+  get hasData() {
+    return life.peer.summary().hasData
+  },
   get hasOtherMembers() {
     return membershipOf(life.peer.id, life.peer.progress().raft).hasOtherMembers
   },
