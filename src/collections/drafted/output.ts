@@ -112,7 +112,9 @@ function fixed(inputs: readonly unknown[], parsers: readonly Parser[], likely: (
   const [first, ...others] = accepting(parsers)
   if (first === undefined) return inputs
   const isAgreed = others.every(({ made }) => isSame(made, first.made))
-  const { parse, made } = isAgreed ? first : (accepting(likely())[0] ?? first)
+  const seen = isAgreed ? [] : accepting(likely())
+  // Without the document, the variant that takes all of the input is the likeliest.
+  const { parse, made } = seen.find(one => isSame(withStripped(one.made, inputs), one.made)) ?? seen[0] ?? first
   if (isSame(made, inputs)) return inputs
   // Where variants differ, only the run knows which applies. Ids and times cannot wait for it.
   const outputs = isAgreed
