@@ -8,8 +8,8 @@ import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import { operandsOf } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
-import { isRecord, valueAt, withoutFieldAt, withoutUndefined } from '../format/values.ts'
-import { type DeclaredNames, declaredNames, type NamesAt, namesIn } from '../inference/declared-names.ts'
+import { fieldOf, isRecord, type Path, valueAt, withoutFieldAt, withoutUndefined } from '../format/values.ts'
+import { type DeclaredNames, declaredNames, type NamesAt, namesIn, objectsAt } from '../inference/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
 import type { Shape } from '../schema/field-types.ts'
@@ -21,7 +21,7 @@ import type { Place } from '../schema/watched-fields.ts'
 const depthMax = 16
 
 type Tags = readonly (readonly [place: Place, values: readonly unknown[]])[]
-type Left = readonly [place: Place, tag: string, names: readonly string[]]
+type Left = readonly [place: Place, tag: string, names: readonly string[], value: unknown]
 /** The names of an object in the documents that have these tags. */
 export type Variant = readonly [place: Place, names: readonly string[], tags: Tags]
 
@@ -71,11 +71,20 @@ export function leftBy(
   const namesOf = (some: readonly Shape[]) => [...new Set(some.flatMap(({ fields }) => Object.keys(fields ?? {})))]
   const names = tag === undefined ? [] : namesOf(shapes).filter(name => !namesOf(fitting).includes(name))
   const inner = Object.entries(change as Fields).flatMap(([name, passed]) => {
-    const value = isOperator(passed) ? passed.operand : passed
-    const within = isRecord(value) && place.length < depthMax ? tree.inside(fitting, name) : []
-    return within.length === 0 ? [] : leftBy(definition, value, within, [...place, name])
+    const value = isPatch(passed) ? passed.operand : passed
+    const within = typeof value === 'object' && place.length < depthMax ? tree.inside(fitting, name) : []
+    const objects = within.length === 0 ? [] : (isArray(value) ? value : [value]).filter(isRecord)
+    const each = isArray(value) ? tree.inside(within, 0) : within
+    return objects.flatMap(one => leftBy(definition, one, each, [...place, name]))
   })
-  return names.length === 0 ? inner : [[place, tag!, names], ...inner]
+  const all: Left[] = names.length === 0 ? inner : [[place, tag!, names, fieldOf(change, tag!)], ...inner]
+  return [...new Map(all.map(one => [one.join('\0'), one])).values()]
+}
+
+/** The paths that a place has in a document: one for each element of a list. */
+function pathsAt(value: unknown, place: Place, path: Path = []): Path[] {
+  if (isArray(value)) return value.flatMap((one, i) => pathsAt(one, place, [...path, i]))
+  return place.length === 0 ? [path] : pathsAt(fieldOf(value, place[0]!), place.slice(1), [...path, place[0]!])
 }
 
 /**
@@ -85,12 +94,18 @@ export function leftBy(
 export function withoutLeft(definition: Definition, left: unknown, stored: Fields, document: Fields): Fields {
   try {
     return ((left ?? []) as Left[])
-      .filter(([place, tag]) => valueAt(stored, [...place, tag]) !== valueAt(document, [...place, tag]))
-      .flatMap(([place, , names]) =>
-        Object.keys(valueAt(document, place) ?? {})
-          .filter(name => names.includes(name) && fieldsOf(definition).strips(place, name, document, 'every'))
-          .map(name => [...place, name]),
-      )
+      .flatMap(([place, tag, names, value]) => {
+        // A still newer schema may have given this variant such a field, too.
+        const own = new Set(objectsAt(stored, place).flatMap(one => (one[tag] === value ? Object.keys(one) : [])))
+        return pathsAt(document, place)
+          .filter(path => valueAt(document, [...path, tag]) === value)
+          .flatMap(path =>
+            Object.keys(valueAt(document, path)!)
+              .filter(name => names.includes(name) && !own.has(name))
+              .filter(name => fieldsOf(definition).strips(path, name, document, 'every'))
+              .map(name => [...path, name]),
+          )
+      })
       .reduce(withoutFieldAt, document)
   } catch {
     return document

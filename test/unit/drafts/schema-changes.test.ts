@@ -121,6 +121,48 @@ test.each(['update', 'put'])('D17 an older tab keeps no field of a variant that 
   expect((await upgrade(null)).row).toEqual({ id: 'a', shape: { kind: 'dot' } })
 })
 
+test('D17 an older tab gives no element of a list the field of another variant', async () => {
+  const schemaOf = (more: z.ZodRawShape) => {
+    const of = (kind: string, own = {}) => z.object({ kind: z.literal(kind), name: z.string(), ...own })
+    return rowsWith(
+      z.object({ id: z.string(), list: z.array(z.discriminatedUnion('kind', [of('box', more), of('dot')])) }),
+    )
+  }
+  const releases = [schemaOf({ side: z.number().optional() }), schemaOf({})] as const
+  const { rows, upgrade } = await deviceWith(releases, { list: [{ kind: 'box', name: 'a', side: 1 }] })
+  const list = [{ kind: 'dot', name: 'a' }]
+  await rows.update('a', { list } as Row).kept
+  expect((await upgrade(null)).row).toEqual({ id: 'a', list })
+})
+
+test('D17 an older tab keeps a field that another variant of an element has got, too', async () => {
+  const side = { side: z.number().optional() }
+  const schemaOf = (more: z.ZodRawShape) => {
+    const of = (kind: string, own: z.ZodRawShape) => z.object({ kind: z.literal(kind), name: z.string(), ...own })
+    return rowsWith(
+      z.object({ id: z.string(), list: z.array(z.discriminatedUnion('kind', [of('box', side), of('dot', more)])) }),
+    )
+  }
+  const stored = { list: [{ kind: 'dot', name: 'a', side: 1 }] }
+  const start = await offlineDevice(schemaOf(side), {})
+  const newer = await start()
+  await newer.db.collections.rows.put({ id: 'a', ...stored })
+  await newer.db.close()
+  const { db, connect } = await start(undefined, schemaOf({}))
+  connect()
+  await db.draft.rows.update('a', { list: [{ kind: 'dot', name: 'a' }] } as Row).committed
+  expect(await db.collections.rows.get('a')).toEqual({ id: 'a', ...stored })
+})
+
+test('D10 an update of an unseen union draws no default of a variant that lacks its fields', async () => {
+  const of = (kind: string, part: z.ZodRawShape) =>
+    z.object({ kind: z.literal(kind), id: z.string(), part: z.object(part) })
+  const variants = [of('box', { key: z.number().default(Math.random) }), of('dot', { name: z.string() })] as const
+  const { db } = await (await offlineDevice(rowsWith(z.discriminatedUnion('kind', variants)), {}))()
+  const change = { part: { name: 'a' } } as Row
+  expect(Object(db.draft.rows.update('a', change).args).change).toEqual(change)
+})
+
 const item = { text: 'a', sizes: [], map: {} }
 
 test.each([
