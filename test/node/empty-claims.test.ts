@@ -193,6 +193,12 @@ test('a call fails on evidence or by the name, and warns once where neither deci
         if (org && tx.who.id === 'a') throw new Error('is this the right org?')
         return count(tx, { where: { team: org, owner: { not: tx.who.id }, gone: null } })
       },
+      otherFallback: async tx => {
+        const user = schema.parse(tx.who.claims)
+        if (!user) throw new Error('sign in')
+        const found = (await filesIn(tx).find!({ where: { team: user.org } })) as Record<string, unknown>[]
+        return found.filter(file => file.org !== null).map(file => file.owner ?? null)
+      },
       absentSpelling: tx => inTeam(tx, tx.who.claims['https://example.com/TEAM']),
     },
     runs: {
@@ -223,6 +229,14 @@ test('a call fails on evidence or by the name, and warns once where neither deci
         const result = schema.safeParse(tx.who.claims)
         const { org: own } = result.data!
         return inTeam(tx, own ?? null)
+      },
+      inner: tx => {
+        const { org } = schema.parse(tx.who.claims)
+        const team = () => {
+          if (!org) return null
+          return org
+        }
+        return inTeam(tx, team())
       },
       tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
     },
