@@ -97,8 +97,11 @@ async function isKept(former: Former, made: Made, path: Path): Promise<boolean> 
 
 /** No probe can name the entries that the former value had, and the written one lacks. */
 async function mayLeaveEntries(former: Former, made: Made, path: Path, places: readonly Place[]): Promise<boolean> {
-  const { given, stored, isNew } = former
+  const { definition, given, stored, isNew } = former
   const added = places.filter(one => valueAt(made.steady, one) === undefined && (one.length > 1 || !isNew(one)))
+  // `migrate` may ignore an entry that a probe has added.
+  if (typeof valueAt(given, path) === 'object')
+    for (const place of places) added.push(...[fieldsOf(definition).entryOf(place)].filter(one => one !== undefined))
   // In a kept field, they look like its own.
   if (added.some(([name, entry]) => entry !== undefined && name !== path[0] && !isNew([name!]))) return true
   const left = made.unlike.filter(

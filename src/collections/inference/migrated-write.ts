@@ -181,6 +181,24 @@ const isGuarded = ({ old, before }: Merging): boolean => old.write === 'update' 
 const isEntry = ({ definition }: Probes, place: Place): boolean =>
   fieldsOf(definition).generalized(place).at(-1) !== place.at(-1)
 
+/** Whether the author's field is a list or a map. */
+const hasEntries = ({ change, old }: Merging, name: string): boolean =>
+  [change[name], fieldOf(old.base, name)].some(one => isArray(one) || isRecord(one))
+
+/**
+ * A single value may give a key of a map. Its former key is then known only from the base.
+ * @throws VALIDATION
+ */
+function assertKeyKnown({ probes, current, before, after }: Merging, derived: readonly Place[]): void {
+  const keys = derived.filter(place => isEntry(probes, place))
+  const isStored = ({ steady }: Sample): boolean =>
+    keys.every(
+      place => valueAt(steady, place) === undefined || matches(valueAt(steady, place), valueAt(current, place)),
+    )
+  const givesKey = keys.some(place => valueAt(after.steady, place) === undefined)
+  if (givesKey && !isStored(after) && !(before && isStored(before))) throw changedSince(probes, keys[0]!.slice(0, -1))
+}
+
 const placesOf = ({ copies, derived }: Route): Place[] => [...copies, ...derived]
 
 /** The value with a placeholder for each part that it leaves out, and its author declares. */
@@ -338,6 +356,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
   const declares = (names: NamesAt, place: Place): boolean => names(place.slice(0, -1))?.has(place.at(-1)) === true
   const isNewer = (place: Place): boolean => declares(own, place) && !declares(old.author, place)
   for (const { name, copies, derived } of routes) {
+    if (!hasEntries(merging, name)) assertKeyKnown(merging, derived)
     const putsList = old.write === 'put' && derived.some(place => isArray(valueAt(before?.steady, place)))
     const forced: Sides = putsList ? { ...sides, probed: await resultsFor(merging, name), isNewer } : sides
     // The objects around a derived place belong to the result, also if they stay empty.
@@ -356,7 +375,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
       document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)
-      const putsMap = old.write === 'put' && isArray(change[name]) && isEntry(probes, place)
+      const putsMap = old.write === 'put' && hasEntries(merging, name) && isEntry(probes, place)
       if (parent.length === 0 || !(putsMap || isRecord(change[name]))) continue
       for (const entry of Object.keys(valueAt(current, parent) ?? {})) {
         const isKept = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
@@ -396,13 +415,12 @@ async function namesAfter({ probes, old, before, after }: Merging, name: string,
 
 /** Each derived place has to be stored as the base has it, or as this update wants it. */
 async function assertUncontested(merging: Merging, before: Sample, routes: readonly Route[]): Promise<void> {
-  const { probes, current, change, after } = merging
+  const { probes, current, after } = merging
   const copies = routes.flatMap(route => route.copies)
   const changed = [...differences(before.steady, after.steady), ...differences(after.steady, before.steady)]
   const derived = routes.flatMap(route => route.derived)
   // No probe can name the entries that another writer has added to a map.
-  const hasEntries = ({ name }: Route) => [change, before.input].some(one => isArray(one[name]) || isRecord(one[name]))
-  const maps = routes.filter(hasEntries).flatMap(route => route.derived)
+  const maps = routes.flatMap(route => (hasEntries(merging, route.name) ? route.derived : []))
   const entries = differences(after.steady, current).filter(
     place => isEntry(probes, place) && touches(maps, [place[0]!]),
   )

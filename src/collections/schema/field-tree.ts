@@ -253,6 +253,12 @@ class FieldTree {
     )
   }
 
+  /** The place of the entry of a map that this place is, or lies in. */
+  entryOf(place: Place): Place | undefined {
+    const at = this.generalized(place).findIndex((step, i) => step !== place[i])
+    return at < 0 ? undefined : place.slice(0, at + 1)
+  }
+
   private names(path: Path): Iterable<string> {
     const [schema, place] = [this.schema, placeOf(path)]
     if (this.vendor === 'zod') return fixedNames(this.along('input', place).at(-1)!) ?? []

@@ -62,6 +62,17 @@ const roles: Case = {
   })),
   after: z.object({ id: z.string(), roles: z.record(z.string(), z.string()) }),
 }
+const ranks: Case = {
+  ...over({ users: { ada: { role: 'a' }, bob: { role: 'b' } } }, 'roles', ({ id, users }) => ({
+    id,
+    roles: Object.fromEntries(Object.entries(users as Record<string, Row>).map(([user, { role }]) => [user, role])),
+  })),
+  after: roles.after,
+}
+const owner: Case = {
+  ...over({ owner: 'ada' }, 'roles', ({ id, owner }) => ({ id, roles: { [owner as string]: 'owner' } })),
+  after: roles.after,
+}
 const flat = over({ place: { city: 'Ulm' } }, 'city', ({ place, ...rest }) => ({ ...rest, ...place }))
 const hidden = over({ gone: true, state: 'open' }, 'state', ({ id, gone, state }) => ({
   id,
@@ -127,6 +138,7 @@ test.each<[string, Case, Row]>([
   ],
   ['a list that loses an entry of a map', roles, { users: ['ada'] }],
   ['a list that loses all entries of a map', roles, { users: [] }],
+  ['a map of objects that loses an entry', ranks, { users: { ada: { role: 'a' } } }],
   ['a cleared object that migrate spreads', flat, { place: undefined }],
   ['an emptied object that migrate spreads', flat, { place: {} }],
   ['a flag that has hidden a field which stays', hidden, { gone: false }],
@@ -323,4 +335,11 @@ test.each([{ price: 3 }, { id: 'a', price: 3 }])('D11 %j keeps the entries that 
 test.each([[['a']], [null]])('D29 a renamed %j that is there commits beside an edited new field', async tags => {
   const renamed = over({ tags }, 'labels due', ({ id, tags }) => ({ id, labels: tags }))
   expect(await outcomeOf(renamed, { tags }, { due: 5 }, true)).toEqual({ labels: tags, due: 5 })
+})
+
+test.each([{ owner: 'bob' }, { id: 'a', owner: 'bob' }])('D11 %j replaces the key that it knows', async change => {
+  expect(await outcomeOf(owner, change, { roles: { ada: 'owner', eve: 'guest' } })).toEqual({
+    roles: { bob: 'owner', eve: 'guest' },
+  })
+  expect(await outcomeOf(owner, change, { roles: { eve: 'owner' } })).toBe('VALIDATION')
 })
