@@ -60,7 +60,9 @@ async function follow(scene: Scene, link: string, movedMs: number): Promise<void
     const { cluster } = device.db
     const { room, health, witness } = cluster.status()
     if (room === decodeLink(link).room) return health === 'ok' || witness === 'lost' || device.hasConflict
-    if (attempts > 0 && room === undefined && device.hasShownData) {
+    // A device that was opened with the new link, and has reported a conflict, waits for its user.
+    const awaitsAnswer = witness === 'moved' && device.hasConflict
+    if (attempts > 0 && room === undefined && device.hasShownData && !awaitsAnswer) {
       history.stuck.push(`${device.name} is in no room after a switch that was cut short`)
       reopen()
       return true
