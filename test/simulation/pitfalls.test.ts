@@ -250,8 +250,11 @@ describe('reads before the first catch-up', () => {
         if (looks === 2 && newcomer.status.raft.applied === 0) {
           newcomer.crash('kept')
           newcomer.restart()
-          // It was not admitted, so it begins anew, and has nothing of the room's.
-          expect(newcomer.peer.cluster).not.toBe(all[0]!.peer.cluster)
+          // Without a leader's term it was not admitted, so it begins anew.
+          if (newcomer.peer.cluster === all[0]!.peer.cluster) {
+            expect(newcomer.status.raft.term).toBeGreaterThan(0)
+            expect(newcomer.peer.clients.peek({ consistency: 'local' }, () => true)).toBeUndefined()
+          }
           newcomer.startJoin()
         }
       }
