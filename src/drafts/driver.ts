@@ -97,6 +97,8 @@ export class DraftDriver implements SentDrafts {
   private lock: OpeningLock | undefined
   /** Resolves when the defaults that previews have drawn so far are stored. */
   private saved: Promise<unknown> = Promise.resolve()
+  /** The drafts whose defaults or base the outbox has refused. */
+  private readonly unsaved = new Set<Call>()
   /** Resolves when the writes of the vetoes so far have ended. */
   private vetoing: Promise<unknown> = Promise.resolve()
   /** Resolves when the drafts that wait for Blobs have been handed to the outbox. */
@@ -554,7 +556,7 @@ export class DraftDriver implements SentDrafts {
       .catch(() => this.dispatch({ type: 'opening failed', name }))
   }
 
-  /** Never rejects. Defaults that cannot be stored stay in use until this database is closed. */
+  /** Never rejects. Defaults that cannot be stored stay in use, and are stored later. */
   private saveDefaults(call: Call): Promise<void> {
     const { era } = call.defaults
     const saving = call.added
@@ -565,10 +567,23 @@ export class DraftDriver implements SentDrafts {
       })
       .then(
         () => this.showDefaults(call, era),
-        () => {},
+        () => {
+          if (this.unsaved.size === 0 && this.state.database !== 'closed')
+            this.after(retryMs, () => void this.saveUnsaved())
+          this.unsaved.add(call)
+        },
       )
     this.saved = this.saved.then(() => saving)
     return saving
+  }
+
+  /** A draft that has lost its base to a full storage could not be migrated after a reload. */
+  private async saveUnsaved(): Promise<void> {
+    const calls = [...this.unsaved]
+    this.unsaved.clear()
+    for (const call of calls.filter(one => this.state.undecided.added.has(one)))
+      if (this.unsaved.size === 0) await this.saveDefaults(call)
+      else this.unsaved.add(call)
   }
 
   /** Another tab may have stored other defaults than those that the draft had in this era. */

@@ -343,3 +343,17 @@ test.each([{ owner: 'bob' }, { id: 'a', owner: 'bob' }])('D11 %j replaces the ke
   })
   expect(await outcomeOf(owner, change, { roles: { eve: 'owner' } })).toBe('VALIDATION')
 })
+
+test('D18 a base that the outbox has refused is stored once there is space', async () => {
+  const start = await offlineDevice(rowsWith(declaring('text')), {})
+  let attempts = 0
+  const { db, outbox } = await start(box => {
+    const keep = box.keepDefaults.bind(box)
+    box.keepDefaults = (...given) => (attempts++ === 0 ? Promise.reject(new Error('full')) : keep(...given))
+    return box
+  })
+  await db.collections.rows.put({ id: 'a', text: 'a' } as never)
+  await db.draft.rows.update('a', { text: 'b' } as Row).kept
+  await expect.poll(async () => (await outbox.drafts())[0]!.defaults, { timeout: 20_000 }).toBeDefined()
+  expect(attempts).toBe(2)
+})
