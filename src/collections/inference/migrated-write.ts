@@ -136,7 +136,7 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
       if (!copies.some(place => isSame(place, [name]))) throw changed(name)
     }
   }
-  if (base !== undefined) await assertKept(withoutUndefined(ofNames(base)))
+  if (base !== undefined) await assertKept(definedIn(ofNames(base)))
   await assertKept(ofNames(applied(definition, current, ofNames(fields))))
   const schemas = {
     wider: namesIn(declaredNames(definition, applied(definition, current, fields))),
@@ -172,6 +172,12 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
     author: place => (names.includes(place[0]!) ? undefined : old.author(place)),
     base: base && withoutUndefined({ ...base, ...ofNames(current) }),
   }
+}
+
+/** Without `undefined` at any depth. A probe would give such a field a value. */
+function definedIn(fields: Fields): Fields {
+  const entries = Object.entries(withoutUndefined(fields))
+  return Object.fromEntries(entries.map(([name, value]) => [name, isRecord(value) ? definedIn(value) : value]))
 }
 
 /** A put replaces what others have written, and an update without a base cannot know of it. */

@@ -357,3 +357,8 @@ test('D18 a base that the outbox has refused is stored once there is space', asy
   await expect.poll(async () => (await outbox.drafts())[0]!.defaults, { timeout: 20_000 }).toBeDefined()
   expect(attempts).toBe(2)
 })
+
+test('D11 a patch commits if its base has a renamed part without a value', async () => {
+  const given = { ...nested, stored: { place: { zip: undefined, city: 'Rome' } } }
+  expect(await outcomeOf(given, { place: patch({ city: 'Ulm' }) }, {})).toEqual({ place: { city: 'Ulm' } })
+})
