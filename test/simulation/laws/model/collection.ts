@@ -2,7 +2,7 @@
 import type { App } from './app.ts'
 import { type Changing, changed } from './change.ts'
 import { matching, namesOf, type Query, selected, valuesOf } from './query.ts'
-import { type Field, parseObject } from './schema.ts'
+import { type Field, type Later, parseObject } from './schema.ts'
 import { type Fields, Unknown } from './values.ts'
 import { attempt, type Doubt, Refusal, refuse } from './verdict.ts'
 
@@ -76,12 +76,12 @@ class Run {
   readonly absent: unknown[] = []
   private readonly before: State
   private readonly defaults: Defaults
-  private readonly textField: Field | undefined
+  private readonly later: Later | undefined
   private readonly doubt = (cause: Doubt): void => void this.doubts.push(cause)
 
-  constructor(before: State, defaults: Defaults, textField: Field | undefined) {
+  constructor(before: State, defaults: Defaults, later: Later | undefined) {
     this.before = before
-    this.textField = textField
+    this.later = later
     this.defaults = defaults
     this.documents = new Map(before.documents)
   }
@@ -100,7 +100,7 @@ class Run {
   private changing(id: string): Changing {
     return {
       library: this.before.app.library,
-      textField: this.textField,
+      later: this.later,
       generate: (...place) => this.defaults.of(id, ...place),
       doubt: this.doubt,
       onAbsent: element => void this.absent.push(element),
@@ -134,8 +134,8 @@ class Run {
   }
 }
 
-export function verdictOn(before: State, call: Call, defaults = new Defaults(), textField?: Field): Verdict {
-  const run = new Run(before, defaults, textField)
+export function verdictOn(before: State, call: Call, defaults = new Defaults(), later?: Later): Verdict {
+  const run = new Run(before, defaults, later)
   const { documents, doubts, absent } = run
   const verdict = attempt(() => {
     const result = run.call(call)

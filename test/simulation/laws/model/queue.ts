@@ -128,8 +128,9 @@ export class Queue {
       doubts.push('a renamed field is removed without a base')
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     // The argument of a mutator is not migrated.
-    const textField = isMutator && release?.kind === 'number to text' ? release.field : undefined
-    const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults, textField)
+    const takes = release?.kind === 'number to text' ? 'a text' : release?.isConditional ? 'no value' : undefined
+    const later = isMutator && takes ? ({ field: release!.field, takes } as const) : undefined
+    const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults, later)
     if (verdict instanceof Refusal)
       return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict
     if (verdict.absent.length > 0) {

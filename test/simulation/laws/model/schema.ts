@@ -29,10 +29,15 @@ export interface Field {
   readonly presence: 'required' | 'optional' | 'nullable' | 'constant' | 'generated'
 }
 
+/** A field that takes more in the release which runs the call. */
+export interface Later {
+  readonly field: Field
+  readonly takes: 'a text' | 'no value'
+}
+
 export interface Parsing {
   readonly library: Library
-  /** A number that is a text in the release which runs the call. */
-  readonly textField?: Field | undefined
+  readonly later?: Later | undefined
   /** Returns the same default whenever the model runs this call again. */
   generate(input: object, field: Field, isOfChange: boolean): Unknown
   doubt(cause: Doubt): void
@@ -66,6 +71,9 @@ export function constantOf(shape: Shape): unknown {
   const fields = variantsOf(shape)[0]!.filter(({ presence }) => presence !== 'optional')
   return Object.fromEntries(fields.map(field => [field.name, constantOf(field.shape)]))
 }
+
+const takesLater = ({ later }: Parsing, field: Field, what: Later['takes']): boolean =>
+  later?.field === field && later.takes === what
 
 const invalid = (): never => refuse('the schema refuses a value')
 
@@ -106,7 +114,7 @@ export function parse(shape: Shape, value: unknown, parsing: Parsing): unknown {
 /** The model keeps the author's schema, so it wraps a text that only the later release takes. */
 function parseField(field: Field, value: unknown, parsing: Parsing): unknown {
   const own = () => parse(field.shape, value, parsing)
-  const isLater = field === parsing.textField && typeof value === 'string' && attempt(own) instanceof Refusal
+  const isLater = takesLater(parsing, field, 'a text') && typeof value === 'string' && attempt(own) instanceof Refusal
   return isLater ? Object.assign(new Unknown(), { value }) : own()
 }
 
@@ -119,7 +127,7 @@ export function parseObject(shape: ObjectShape, value: Fields, parsing: Parsing,
     else if (value[name] !== undefined) output[name] = parseField(field, value[name], parsing)
     else if (presence === 'constant') output[name] = constantOf(field.shape)
     else if (presence === 'generated') output[name] = parsing.generate(input, field, input !== value)
-    else if (presence !== 'optional') invalid()
+    else if (presence !== 'optional' && !takesLater(parsing, field, 'no value')) invalid()
   }
   return output
 }
