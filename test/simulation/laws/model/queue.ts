@@ -129,7 +129,9 @@ export class Queue {
     if (regenerates && draft.defaults.forgetThoseOfRun()) this.hasGenerated = true
     // The argument of a mutator is not migrated.
     const takes = release?.kind === 'number to text' ? 'a text' : release?.isConditional ? 'no value' : undefined
-    const later = isMutator && takes ? ({ field: release!.field, takes } as const) : undefined
+    // An operator also runs under the later schema, which judges the object that a patch creates.
+    const runsLater = isMutator || (takes === 'no value' && contains(call, isOperator))
+    const later = runsLater && takes ? ({ field: release!.field, takes } as const) : undefined
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults, later)
     if (verdict instanceof Refusal)
       return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict
