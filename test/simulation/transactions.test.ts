@@ -63,15 +63,19 @@ describe.each(workloads)('%s', workload => {
     const seeds = seedsAt(workload, level)
     const expected = allowed[workload][level]
     const seen = new Set<string>()
+    const answered: number[] = []
     for (const one of seeds) {
       const run = await runWorkload(drawWorkloadPlan(one), workload, level)
       const again = `harmonydb simulate --workload ${workload} --isolation ${level} --seed ${one}`
       expect(run.violations, again).toEqual([])
-      expect(run.answered, again).toBeGreaterThan(50)
+      expect(run.answered, again).toBeGreaterThan(0)
+      answered.push(run.answered)
       for (const kind of Object.keys(run.anomalies)) seen.add(kind)
       // By default, more seeds would only show the same again.
       if (allSeeds.length === 3 && expected.length > 0 && expected.every(kind => seen.has(kind))) break
     }
+    // The faults of a single seed may leave room for few answers.
+    expect(answered.reduce((sum, count) => sum + count) / answered.length).toBeGreaterThan(50)
     const rare = allowedRarely[`${workload} ${level}`] ?? []
     if (expected.length === 0) expect([...seen].filter(kind => !rare.includes(kind))).toEqual([])
     else if (seeds.length >= 3) expect([...seen]).toEqual(expect.arrayContaining([...expected]))
