@@ -65,14 +65,18 @@ async function madeOf({ probes, input, paths, lost, given, results }: Former, sa
   return { steady: sample.steady, versions: distinct(versions), unlike, silent }
 }
 
+/** Whether the write has the stored value in this place. */
+const isCarried = ({ given, stored }: Former, place: Place): boolean =>
+  isSame(valueAt(given, place), valueAt(stored, place))
+
 /** Whether the write of this field loses nothing. */
 async function isKept(former: Former, made: Made, path: Path): Promise<boolean> {
-  const { definition, probes, lost, given, stored, results, isNew, saw } = former
+  const { definition, probes, lost, results, isNew, saw } = former
   const mention = mentionOf(probes.source, path)
   const { places, isUsed, isChecked } = await placesOf(former, made, path, mention === 'used')
   const written = made.unlike.filter(({ place, wanted }) => !results.some(one => has(valueAt(one, place), wanted)))
   if (places.length > 0) {
-    const isConverted = places.some(place => !isSame(valueAt(given, place), valueAt(stored, place)))
+    const isConverted = places.some(place => !isCarried(former, place))
     const isExplained =
       isConverted ||
       (written.every(({ place }) => touches(places, place)) && !(await mayLeaveEntries(former, made, path, places)))
@@ -97,17 +101,17 @@ async function isKept(former: Former, made: Made, path: Path): Promise<boolean> 
 
 /** No probe can name the entries that the former value had, and the written one lacks. */
 async function mayLeaveEntries(former: Former, made: Made, path: Path, places: readonly Place[]): Promise<boolean> {
-  const { definition, given, stored, isNew } = former
+  const { definition, given, isNew } = former
   const added = places.filter(one => valueAt(made.steady, one) === undefined && (one.length > 1 || !isNew(one)))
   // `migrate` may ignore an entry that a probe has added.
   if (typeof valueAt(given, path) === 'object')
-    for (const place of places) added.push(...[fieldsOf(definition).entryOf(place)].filter(one => one !== undefined))
+    added.push(...places.map(place => fieldsOf(definition).entryOf(place)).filter(one => one !== undefined))
   // In a kept field, they look like its own.
   if (added.some(([name, entry]) => entry !== undefined && name !== path[0] && !isNew([name!]))) return true
   const left = made.unlike.filter(
     ({ place, wanted }) =>
       wanted === undefined &&
-      isSame(valueAt(given, place), valueAt(stored, place)) &&
+      isCarried(former, place) &&
       added.some(one => isSame(one.slice(0, -1), place.slice(0, -1))),
   )
   return !(await areDefaults(former, left))
@@ -171,14 +175,13 @@ async function placesOf({ probes, input }: Former, { versions }: Made, path: Pat
 
 /** Whether each place has what `migrate` makes of the write, or what a mutator has made of it. */
 async function hasEffect(former: Former, { versions }: Made, path: Path, places: readonly Place[]): Promise<boolean> {
-  const { definition, probes, input, given, stored, results, isNew } = former
+  const { definition, probes, input, given, results, isNew } = former
   const value = valueAt(given, path)
-  const isCarried = (place: Place): boolean => isSame(valueAt(given, place), valueAt(stored, place))
   // A conversion may differ from that of `migrate`, for example by using the stored document.
-  const open = places.filter(place => !(isNew(place) && valueAt(given, place) && !isCarried(place)))
+  const open = places.filter(place => !(isNew(place) && valueAt(given, place) && !isCarried(former, place)))
   if (open.length === 0) return true
   // The stored value of a place may have come from the former field.
-  const unset = open.filter(place => isCarried(place) && !touches([place], placeOf(path)))
+  const unset = open.filter(place => isCarried(former, place) && !touches([place], placeOf(path)))
   const { made } = await carriedOut(probed(definition, open.reduce(withoutFieldAt, results[0]!)))
   const isStored = async (place: Place, wanted: unknown): Promise<boolean> => {
     const found = valueAt(given, place)
@@ -186,7 +189,7 @@ async function hasEffect(former: Former, { versions }: Made, path: Path, places:
     // No value equals the default, and also the empty value that a mutator has copied.
     if (wanted === undefined && (isSame(found, valueAt(made, place)) || (!value && found === value))) return true
     if ([given, ...results].some(one => isSame(wanted, valueAt(one, place)))) return true
-    return wanted !== undefined && !isCarried(place) && areDefaults(former, [{ place, wanted }])
+    return wanted !== undefined && !isCarried(former, place) && areDefaults(former, [{ place, wanted }])
   }
   for (const version of versions) {
     const wanted = await probes.run(unset.reduce(withoutFieldAt, version))
