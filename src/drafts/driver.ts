@@ -153,7 +153,7 @@ export class DraftDriver implements SentDrafts {
       over: state =>
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
-    this.bases = new Bases(this, core, this.previewHost)
+    this.bases = new Bases(this, core, this.previewHost, () => this.screen?.shown)
     const shownCreator = (document: string) => this.screen?.creatorOf(document)
     this.creators = new Creators(this, documents, { outbox, bases: this.bases, shownCreator, saveDefaults })
     const confirming = elsewhere?.confirmOwner?.()

@@ -7,6 +7,7 @@ import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 import { type App, nextApp } from './laws/model/app.ts'
 import type { Field } from './laws/model/schema.ts'
+import type { Fields } from './laws/model/values.ts'
 import { draftOf } from './laws/paths.ts'
 import { preload, Site } from './laws/site.ts'
 import { thisBuild } from './mixed-builds.ts'
@@ -66,6 +67,33 @@ test('a guest reads its own documents by an index, although that of another user
   expect(await cluster.run(notes.liveCount(own).ready)).toBe(1)
 })
 
+type Update = readonly [id: string, change: Fields, path: 'draft' | 'mutator']
+
+/** A guest with a live query makes these updates, and the second release sends them. */
+async function sentOver([first, second]: readonly [App, App], stored: readonly Fields[], updates: readonly Update[]) {
+  await preload(thisBuild)
+  const site = new Site('guest', thisBuild)
+  const play = async () => {
+    await site.start(first)
+    for (const document of stored) await site.other.collections.things.insert(document)
+    const page = await site.open(first)
+    page.db.collections.things.live().subscribe(() => {})
+    await site.settle()
+    page.hold()
+    for (const [id, change, path] of updates) {
+      draftOf(page.db, { method: 'update', id, change }, path)
+      await site.settle()
+    }
+    await page.close()
+    await site.deploy(second, thisBuild)
+    const { db } = await site.open(second)
+    await Promise.allSettled((await db.drafts.ready).map(({ committed }) => committed))
+    await site.settle()
+    return { document: await site.other.collections.things.get('a'), refusals: db.drafts.current!.length }
+  }
+  return site.run(play())
+}
+
 test.each([
   ['mutator', 'second', 2],
   ['draft', 'first', 0],
@@ -75,31 +103,30 @@ test.each([
   const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
   const first: App = { library: 'zod', shape: { type: 'object', fields: [id, field, partner] }, indexes: {} }
   const second = nextApp(first, { kind: 'rename', field, path: field.name, partner, failsFor: undefined })
-  await preload(thisBuild)
-  const site = new Site('guest', thisBuild)
-  const play = async () => {
-    await site.start(first)
-    for (const id of ['a', 'b']) await site.other.collections.things.insert({ id, hiding: true })
-    const page = await site.open(first)
-    page.db.collections.things.live().subscribe(() => {})
-    await site.settle()
-    page.hold()
-    // The host asks for the base of the first draft. The others then leave with theirs.
-    for (const [id, change, way] of [
-      ['b', { hiding: false }, 'draft'],
-      ['a', { hidden: true }, path],
-      ['a', { hiding: false }, 'draft'],
-    ] as const) {
-      draftOf(page.db, { method: 'update', id, change }, way)
-      await site.settle()
-    }
-    await page.close()
-    await site.deploy(second, thisBuild)
-    const { db } = await site.open(second)
-    await Promise.allSettled((await db.drafts.ready).map(({ committed }) => committed))
-    await site.settle()
-    expect(await site.other.collections.things.get('a')).toEqual({ id: 'a', fresh })
-    expect(db.drafts.current).toHaveLength(refusals)
-  }
-  await site.run(play())
+  const stored = ['a', 'b'].map(id => ({ id, hiding: true }))
+  // The host asks for the base of the first draft. The others then leave with theirs.
+  const outcome = await sentOver([first, second], stored, [
+    ['b', { hiding: false }, 'draft'],
+    ['a', { hidden: true }, path],
+    ['a', { hiding: false }, 'draft'],
+  ])
+  expect(outcome).toEqual({ document: { id: 'a', fresh }, refusals })
+})
+
+test('D18 the base of a guest has what a mutator has written between two drafts', async () => {
+  const field: Field = { name: 'old', shape: { type: 'number' }, presence: 'optional' }
+  const box: Field = { name: 'box', shape: { type: 'object', fields: [field] }, presence: 'optional' }
+  const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
+  const first: App = { library: 'zod', shape: { type: 'object', fields: [id, box] }, indexes: {} }
+  const second = nextApp(first, { kind: 'rename', field, path: 'box.old', isConditional: true, failsFor: undefined })
+  const outcome = await sentOver(
+    [first, second],
+    [{ id: 'a', box: { old: 0 } }],
+    [
+      ['a', { box: { old: 3 } }, 'draft'],
+      ['a', { box: {} }, 'mutator'],
+      ['a', { box: undefined }, 'draft'],
+    ],
+  )
+  expect(outcome).toEqual({ document: { id: 'a' }, refusals: 0 })
 })

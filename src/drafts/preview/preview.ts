@@ -39,8 +39,6 @@ export interface PreviewHost extends RecordingHost {
   awaitsBase(call: Call): boolean
   /** Another object at each call, because a mutator may change it. */
   argumentOf(call: Call): unknown
-  /** Is awaited before a draft runs on this state. */
-  readonly before?: (call: Call, state: DraftedState) => Promise<void>
   /** Whether the preview leaves out this draft and all later ones. */
   readonly endsBefore?: ((next: Call) => boolean) | undefined
   /** Stores the defaults that a run has drawn. Never rejects. */
@@ -97,13 +95,13 @@ const startOf = ({ value }: Put): number => headOf(value, 0, value.length).from
 const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
 
 export class Preview {
+  readonly ground: Ground
   readonly state: DraftedState
   /** What the drafts have read. */
   ranges = new RangeSet([])
   /** The drafts of a guest that lack rows which its host may have. */
   readonly lacking: Call[] = []
   isPartial = false
-  private readonly base: Ground['identity']
   private readonly steps: Step[] = []
   /** Says which drafts are part of that state. Undefined: it was not read. */
   private executed: Watermark | undefined
@@ -117,7 +115,7 @@ export class Preview {
 
   private constructor(ground: Ground) {
     this.state = new DraftedState(ground)
-    this.base = ground.identity
+    this.ground = ground
   }
 
   /**
@@ -128,7 +126,7 @@ export class Preview {
     const { below, snapshot } = ground
     const preview = new Preview(ground)
     if (calls.length === 0) return preview
-    const isSameBase = former !== undefined && former.base === preview.base
+    const isSameBase = former !== undefined && former.ground.identity === ground.identity
     // The state may have drafts already whose sender does not know that yet.
     const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
     preview.executed = executed
@@ -216,7 +214,6 @@ export class Preview {
     for (const call of calls) {
       this.isPartial = host.endsBefore?.(call) === true
       if (this.isPartial) return
-      if (host.before !== undefined) await host.before(call, this.state)
       const step = known.get(call)
       const trace = step && (await this.state.repeat(step.trace))
       this.take(step && trace ? { ...step, trace } : await this.run(call, host))

@@ -20,6 +20,7 @@ import type { Machine } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
 import { Passes } from './passes.ts'
+import { basesIn, type PreviewedBase } from './previewed-bases.ts'
 
 /** A member whose replica is not whole reads from its host, which may be away. */
 const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
@@ -60,11 +61,12 @@ function basesOf(run: Run): (Fields | undefined)[] {
 }
 
 /** Adds the fields that these drafts may write into the document of a later one. True: any. */
-function writtenBy(earlier: readonly Call[], { target }: Call, known?: KeptBase['refused']): KeptBase['refused'] {
+function writtenBy(earlier: readonly Call[], later: Call, known?: KeptBase['refused']): KeptBase['refused'] {
+  const { target, defaults } = later
   if (known === true || target?.write !== 'update') return known
   const names = new Set(known)
   for (const one of earlier) {
-    if (!one.isOfApp && one.target?.name !== target.name) continue
+    if (one.isOfApp ? defaults.base.isUnmutated : one.target?.name !== target.name) continue
     if (one.target?.write !== 'update') return true
     for (const name of Object.keys((one.args as DraftedArgument).change ?? {})) names.add(name)
   }
@@ -75,14 +77,16 @@ export class Bases {
   private readonly life: Machine<Call>
   private readonly core: Backend
   private readonly host: PreviewHost
+  private readonly shownPreview: () => Preview | undefined
   private readonly passes = new Passes<Call>(calls => this.keepAll(calls))
   private completing: Promise<void> = Promise.resolve()
   private preview: Preview | undefined
 
-  constructor(life: Machine<Call>, core: Backend, host: PreviewHost) {
+  constructor(life: Machine<Call>, core: Backend, host: PreviewHost, shownPreview: () => Preview | undefined) {
     this.life = life
     this.core = core
     this.host = host
+    this.shownPreview = shownPreview
   }
 
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
@@ -169,9 +173,7 @@ export class Bases {
     return [...(drafts?.added ?? [])].flatMap(call => {
       const { base } = call.defaults
       const fields = serialOf(call) > serialOf(refused) ? writtenBy([refused], call, base.refused) : base.refused
-      if (fields === base.refused) return []
-      call.defaults.base = { ...base, refused: fields }
-      return this.host.saveDefaults(call)
+      return fields === base.refused ? [] : this.store(call, { refused: fields })
     })
   }
 
@@ -193,7 +195,9 @@ export class Bases {
     if (result === undefined) return undefined
     const next = run[at + 1]
     if (next === undefined) call.edit!.remember(result)
-    return next !== undefined && next.defaults.base.document === undefined ? this.store(next, result) : undefined
+    return next !== undefined && next.defaults.base.document === undefined
+      ? this.store(next, { document: result })
+      : undefined
   }
 
   /** For a draft that is withdrawn. The bases of its successors lose its change. */
@@ -209,7 +213,7 @@ export class Bases {
       const next = run[i]!
       // Another write lies between the two.
       if (!edit.isSame(bases[i], after(run[i - 1]!, bases[i - 1]))) break
-      if (i === at + 1 || next.defaults.base.document !== undefined) saving.push(this.store(next, base))
+      if (i === at + 1 || next.defaults.base.document !== undefined) saving.push(this.store(next, { document: base }))
       base = after(next, base)
     }
     if (base !== undefined) edit.remember(base)
@@ -251,7 +255,9 @@ export class Bases {
         if (hasUnreadBlob(call)) await call.added.catch(unknown)
         if (hasUnreadBlob(call)) continue
         let { made } = call.defaults.base
-        document = previewed?.get(call) ?? document
+        const seen = previewed?.get(call)
+        // A guest's preview lacks the drafts that wait for rows from the host.
+        if (hasData || seen?.isMutated) document = seen?.document ?? document
         if (wanted.has(call) && document !== undefined) {
           made = (await call.edit!.madeOn(document, first).catch(unknown)) ?? made
           found.set(call, { document, made })
@@ -266,8 +272,12 @@ export class Bases {
       for (const call of run.filter(({ isDecided }) => !isDecided)) {
         const base = found.get(call)
         const isImplied = base !== undefined && call.edit!.isSame(base.document, implied)
-        if (base !== undefined && (!isImplied || base.made !== undefined || call.defaults.base.document !== undefined))
-          saving.push(this.store(call, isImplied ? undefined : base.document, base.made))
+        const kept = call.defaults.base
+        // In newer code, a mutator may fail that has written the base.
+        const isUnmutated = (previewed?.get(call)?.isMutated === false && !isOld(call)) || undefined
+        const isNews = !isImplied || kept.document !== undefined || kept.isUnmutated !== isUnmutated
+        if (base !== undefined && (isNews || base.made !== undefined))
+          saving.push(this.store(call, { ...base, isUnmutated, ...(isImplied && { document: undefined }) }))
         implied = after(call, call.defaults.base.document ?? implied)
       }
     }
@@ -275,31 +285,34 @@ export class Bases {
     this.life.dispatch({ type: 'base recorded', drafts: wanted })
   }
 
-  /** A mutator may write any document, so only a preview has the bases of the drafts after it. */
-  private async previewed(wanted: ReadonlySet<Call>): Promise<Map<Call, Fields | undefined>> {
+  /** Undefined if no mutator is pending before these drafts. */
+  private async previewed(wanted: ReadonlySet<Call>): Promise<Map<Call, PreviewedBase> | undefined> {
     const { core, host } = this
     const { ofApp, undecided } = this.life.state
-    const found = new Map<Call, Fields | undefined>()
     const waiting = ofApp.size > 0 ? undecided.all : []
     const calls = waiting.slice(0, waiting.map(call => wanted.has(call)).lastIndexOf(true) + 1)
     const former = this.preview
     this.preview = undefined
-    if (!this.hasData || !calls.some(this.isOfKnownMutator)) return found
-    const before: PreviewHost['before'] = async (call, state) => {
-      if (wanted.has(call)) found.set(call, await call.edit!.read(keys => state.getMany(keys, local)))
+    if (!calls.some(this.isOfKnownMutator)) return undefined
+    if (!this.hasData) {
+      const shown = this.shownPreview()
+      return shown && basesIn(shown, calls, wanted, local)
     }
     const state = await core.snapshot(local)
-    const previewing = Preview.of(groundOf(core, state), calls, { ...host, before }, former)
-    this.preview = await previewing.finally(() => core.release(state.name))
-    return found
+    try {
+      this.preview = await Preview.of(groundOf(core, state), calls, host, former)
+      return await basesIn(this.preview, calls, wanted, local)
+    } finally {
+      core.release(state.name)
+    }
   }
 
   private get hasData(): boolean {
     return this.core.statusSnapshot().cluster.access !== 'guest'
   }
 
-  private store(call: Call, document: Fields | undefined, made = call.defaults.base.made): Promise<void> {
-    call.defaults.base = { ...call.defaults.base, document, made }
+  private store(call: Call, parts: KeptBase): Promise<void> {
+    call.defaults.base = { ...call.defaults.base, ...parts }
     return this.host.saveDefaults(call)
   }
 

@@ -60,6 +60,8 @@ export class Screen implements Data, Frames, PageSide {
   passed = 0
   readonly draftChanges = { made: 0, taken: 0 }
   results: GuestResults | undefined
+  /** The preview of the last frame that the page has taken. */
+  shown: Preview | undefined
   private readonly core: Backend
   private readonly driver: Driver
   /** What each snapshot of the page reads, by its name. */
@@ -69,8 +71,6 @@ export class Screen implements Data, Frames, PageSide {
   private open: Watch | undefined
   /** The commits that are published, and that the page has not taken yet. */
   private commits: readonly CoreBatch[] = []
-  /** The preview of the last frame that the page has taken. */
-  private shown: Preview | undefined
   /** The preview of the last frame that listeners have got. Results may be slow to read a frame. */
   private displayed: Preview | undefined
   /** Refused drafts that are still displayed, with what waits for that to end. */

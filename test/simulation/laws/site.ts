@@ -56,7 +56,7 @@ export class Site {
     this.build = build
   }
 
-  run(work: Promise<void>): Promise<void> {
+  run<T>(work: Promise<T>): Promise<T> {
     return runDrained(this.cluster, work, caseMsMax)
   }
 

@@ -15,7 +15,9 @@ import { declaring, migrations, type Old, type Row, type Rows, releasesOf, rowsW
 
 /** The first release has the document "a", and cannot send drafts. */
 async function deviceWith([first, second]: readonly [Rows, Rows], stored?: Row) {
-  const start = await offlineDevice(first, { set: (tx, change: Row) => tx.collections.rows.update('a', change) })
+  const start = await offlineDevice(first, {
+    set: (tx, { id = 'a', ...change }: Row) => tx.collections.rows.update(id as string, change),
+  })
   const { db, outbox, core } = await start()
   // Withdrawals get their turn. The sender has asked for its own already, and goes on waiting.
   outbox.exclusively = work => work()
@@ -262,6 +264,16 @@ describe('D18 a field that a merge hides', () => {
     await rows.update('a', { done: false }).kept
     const { row, refused } = await upgrade()
     expect([row, refused.length]).toEqual([{ id: 'a', state }, refusals])
+  })
+
+  test('is not in doubt if the refused mutator has written another document', async () => {
+    const { db, rows, upgrade } = await deviceWith(merging, { done: true, known: true })
+    await db.collections.rows.put({ id: 'b', done: true, known: false } as never)
+    db.mutate.set({ id: 'b', known: true })
+    rows.update('a', { done: true })
+    await rows.update('a', { done: false }).kept
+    const { row, refused } = await upgrade()
+    expect([row, refused.length]).toEqual([{ id: 'a', state: 'begun' }, 1])
   })
 })
 
