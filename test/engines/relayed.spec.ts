@@ -4,7 +4,8 @@ import { secret } from '../support/room-secret.ts'
 import { expect, test } from './fixtures.ts'
 import { openPage } from './pages.ts'
 
-test('a browser without WebRTC is a member, through the relay @webkit', async ({ newTab, launch, sources }) => {
+test('a browser without WebRTC is a member, through the relay @webkit', async ({ engine, newTab, launch, sources }) => {
+  test.skip(engine !== 'webkit', 'the other engines have WebRTC')
   const tabs = await Promise.all([newTab(sources), (await launch('chromium')).tab(sources)])
   const [webkit, chromium] = [openPage(tabs[0]), openPage(tabs[1])]
   const server = await startSignalingServer({ port: 0 })
