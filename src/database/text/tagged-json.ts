@@ -264,10 +264,13 @@ function decodeDate(content: unknown): Result<unknown> {
 /** JavaScript takes 01/02/2026 for January, and 30 February for March. */
 function isMisread(text: string): boolean {
   const [, first, second] = /^\s*(\d\d?)[-/.](\d\d?)[-/.]\d/.exec(text)?.map(Number) ?? []
-  if (first !== undefined) return first !== second && second! <= 12
-  const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? []
-  return day !== undefined && !new Date(day).toJSON()?.startsWith(day)
+  if (first !== undefined && first !== second && second! <= 12) return true
+  // With slashes, and without its time and zone, each day is read in the local zone.
+  const day = text.replace(timeAndZone, ' ').replaceAll('-', '/')
+  return new Date(day).getMonth() > new Date(day.replace(/\b(29|30|31)\b/, '28')).getMonth()
 }
+
+const timeAndZone = /T?\d\d?:[\d:.]+\s*([AP]M)?\s*(Z|UTC?|GMT|[ECMP][SD]T)?\s*([+-]\d[\d:]*)?/i
 
 /** Missing in older platforms. */
 const { Float16Array } = globalThis as { readonly Float16Array?: Float32ArrayConstructor }
