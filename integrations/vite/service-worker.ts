@@ -16,12 +16,14 @@ const workerFile = 'service-worker.js'
 /** A file, because a Content Security Policy may forbid scripts in the page. */
 const registerFile = 'register-service-worker.js'
 /**
- * A browser looks for a new build only at a navigation. A tab that stays open would then store data
- * which its stored page cannot read. It retries, because pages are published after their hosts.
+ * A browser looks for a new build only some time after a navigation. A page may meanwhile store
+ * data which the stored page cannot read, so it asks at once. An outdated page asks again and
+ * again, because pages are published after their hosts.
  */
 const registerText = `{
   const registering = navigator.serviceWorker?.register(new URL('${workerFile}', document.currentScript.src))
   const update = () => registering?.then(registration => registration.update()).catch(() => {})
+  if (navigator.serviceWorker?.controller) update()
   addEventListener('harmonydb outdated', () => update() && setInterval(update, 60000), { once: true })
 }
 `
@@ -59,6 +61,7 @@ export function serviceWorkerPlugin(): Plugin {
         id: hash.digest('hex').slice(0, 16),
         files,
         immutable,
+        digests: Object.fromEntries(immutable.map(file => [file, digestOf(read(file))])),
         worker: workerIn(bundle, config.root),
         inlinedWorker: fileOfPart(bundle, 'inlined-worker'),
         required: built.filter(file => /\.(html|m?js|css|wasm)$/.test(file)),
@@ -78,6 +81,10 @@ function fileOfPart(bundle: Rollup.OutputBundle, part: string): string | undefin
   return !isImported && chunk?.moduleIds.every(partOf) && chunk.facadeModuleId ? chunk.fileName : undefined
 }
 
+const digestBytes = 9
+const digestOf = (content: Buffer): string =>
+  createHash('sha256').update(content).digest().toString('base64', 0, digestBytes)
+
 const hashedName = /[-./][\w-]{8,}\.(?!html?$)\w+$/
 /** Source maps, and hidden files. */
 const unused = /\.map$|(^|\/)\./
@@ -92,8 +99,8 @@ const filesIn = (folder: string): string[] =>
 /**
  * Files with their hash in their name come from the cache. Other files come from the network while
  * it answers, so that one reload gets a new version. The build before stays stored for tabs that
- * still run it. A failed installation changes nothing, and the browser retries it at the next
- * visit.
+ * still run it, and an update copies the unchanged files from it. A failed installation changes
+ * nothing, and the browser retries it at the next visit.
  *
  * The precache of Workbox would not replace this: it fails on one missing file, serves the former
  * page first, and deletes the files of open tabs.
@@ -123,6 +130,9 @@ async function install() {
 }
 
 async function download(file) {
+  // A plugin may change a file after its name was hashed, so the content decides.
+  const kept = file in build.digests && (await keptCopy(await others(), file))
+  if (kept && (await digestOf(kept.clone())) === build.digests[file]) return kept
   const response = await fetch(addressOf(file), { cache: 'no-cache' })
   const body = await response.blob()
   const text = file in build.pages ? await body.text() : undefined
@@ -131,6 +141,11 @@ async function download(file) {
   if (response.status === 200 && isRight) return new Response(body, response)
   if (build.required.includes(file) || response.status === 429 || response.status >= 500)
     throw new Error('the server does not have ' + file + ' of this build (status ' + response.status + ')')
+}
+
+async function digestOf(response) {
+  const digest = await crypto.subtle.digest('SHA-256', await response.arrayBuffer())
+  return btoa(String.fromCharCode(...new Uint8Array(digest, 0, ${digestBytes})))
 }
 
 async function inlined(worker) {
@@ -154,12 +169,16 @@ onfetch = event => {
   else if (${hashedName}.test(file)) event.respondWith(storedFirst(request, file))
 }
 
-async function storedFirst(request, file) {
-  for (const name of [own, ...(await others())]) {
+async function keptCopy(cacheNames, file) {
+  for (const name of cacheNames) {
     const stored = await storedIn(name, file)
-    if (stored !== undefined && !isFallback(file, stored)) return partOf(stored, request)
+    if (stored !== undefined && !isFallback(file, stored)) return stored
   }
-  return fetch(request)
+}
+
+async function storedFirst(request, file) {
+  const stored = await keptCopy([own, ...(await others())], file)
+  return stored === undefined ? fetch(request) : partOf(stored, request)
 }
 
 async function networkFirst(request, file) {

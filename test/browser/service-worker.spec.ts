@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import { dirname, extname, join } from 'node:path'
 import { expect, type Page, test } from '@playwright/test'
-import { type BuildOptions, build } from 'vite'
+import { type BuildOptions, build, type Rollup } from 'vite'
 import { serviceWorkerPlugin } from '../../integrations/vite/service-worker.ts'
 import { listen } from '../../platform/node/listener.ts'
 
@@ -11,7 +11,9 @@ async function release(version: string, options: BuildOptions = {}): Promise<str
   const root = test.info().outputPath(version)
   const files = {
     'index.html': '<body><script type="module" src="/main.js"></script></body>',
-    'main.js': `document.title = '${version}'; globalThis.later = () => import('./later.js').then(it => it.default)`,
+    'main.js': `document.title = '${version}'; globalThis.later = () => import('./later.js').then(it => it.default)
+      globalThis.library = () => import('./library.js').then(it => it.default)`,
+    'library.js': `export default 'in each release'`,
     'later.js': `export default '${version}'`,
     'public/assets/menu-weekdays.txt': version,
     'public/host.json': '{}',
@@ -77,6 +79,30 @@ for (const [names, options] of Object.entries({ hashed: {}, plain: plainNames })
     site.close()
     expect(await versionsAfterReload(page)).toEqual(['two', 'two', 'two'])
   })
+
+test('an update takes unchanged scripts from the former build', async ({ page }) => {
+  const site = await webHost(await release('one'))
+  await visit(page, site.url)
+  Object.assign(site, { folder: await release('two'), hidden: /library/ })
+  expect(await update(page)).toBe('activated')
+  site.folder = await release('three')
+  expect(await update(page)).toBe('activated')
+  site.close()
+  expect(await versionsAfterReload(page)).toEqual(['three', 'three', 'three'])
+  expect(await page.evaluate('library()')).toBe('in each release')
+})
+
+test('an update downloads a script that has changed under its hashed name', async ({ page }) => {
+  const site = await webHost(await release('one'))
+  await visit(page, site.url)
+  const generateBundle: Rollup.Plugin['generateBundle'] = (_, bundle) => {
+    for (const one of Object.values(bundle)) if (one.type === 'chunk') one.code = one.code.replace('in each', 'of one')
+  }
+  site.folder = await release('two', { rollupOptions: { plugins: [{ name: 'late change', generateBundle }] } })
+  expect(await update(page)).toBe('activated')
+  await page.reload()
+  expect(await page.evaluate('library()')).toBe('of one release')
+})
 
 test('a public file that the web host keeps to itself does not stop the installation', async ({ page }) => {
   const site = await webHost(await release('one'))
