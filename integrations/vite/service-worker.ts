@@ -56,12 +56,14 @@ export function serviceWorkerPlugin(): Plugin {
       const built = files.filter(file => file in bundle)
       const hasHashes = [entryFileNames, chunkFileNames, assetFileNames].every(names => `${names}`.includes('[hash'))
       const immutable = hasHashes ? built.filter(file => hashedName.test(file)) : []
+      // A worker takes its policies from the headers of its own script, which a copy would outlive.
+      const copied = immutable.filter(file => bundle[file]!.type === 'chunk' || !/\.m?js$/.test(file))
       const namedIn = (page: Buffer) => immutable.map(file => posix.basename(file)).filter(name => page.includes(name))
       const build = {
         id: hash.digest('hex').slice(0, 16),
         files,
         immutable,
-        digests: Object.fromEntries(immutable.map(file => [file, digestOf(read(file))])),
+        digests: Object.fromEntries(copied.map(file => [file, digestOf(read(file))])),
         worker: workerIn(bundle, config.root),
         inlinedWorker: fileOfPart(bundle, 'inlined-worker'),
         required: built.filter(file => /\.(html|m?js|css|wasm)$/.test(file)),

@@ -12,7 +12,9 @@ async function release(version: string, options: BuildOptions = {}): Promise<str
   const files = {
     'index.html': '<body><script type="module" src="/main.js"></script></body>',
     'main.js': `document.title = '${version}'; globalThis.later = () => import('./later.js').then(it => it.default)
-      globalThis.library = () => import('./library.js').then(it => it.default)`,
+      globalThis.library = () => import('./library.js').then(it => it.default)
+      globalThis.start = () => new Worker(new URL('./worker.js', import.meta.url))`,
+    'worker.js': 'postMessage(crossOriginIsolated)',
     'library.js': `export default 'in each release'`,
     'later.js': `export default '${version}'`,
     'public/assets/menu-weekdays.txt': version,
@@ -30,11 +32,12 @@ const types: Record<string, string> = { '.html': 'text/html', '.js': 'text/javas
 
 /** A web host that answers unknown paths with the page. */
 async function webHost(folder: string) {
-  const site = { folder, hidden: /^$/, late: /^$/ }
+  const site = { folder, hidden: /^$/, late: /^$/, headers: {} }
   const server = http.createServer(({ url = '' }, response) => {
     if (site.hidden.test(url)) return void response.writeHead(404).end()
     const file = url !== '/' && !site.late.test(url) && existsSync(site.folder + url) ? url : '/index.html'
-    response.writeHead(200, { 'content-type': types[extname(file)] ?? 'text/plain', 'cache-control': 'no-store' })
+    const type = types[extname(file)] ?? 'text/plain'
+    response.writeHead(200, { ...site.headers, 'content-type': type, 'cache-control': 'no-store' })
     response.end(readFileSync(site.folder + file))
   })
   const { local, close } = await listen(server.unref(), '127.0.0.1', 0, 'port')
@@ -102,6 +105,17 @@ test('an update downloads a script that has changed under its hashed name', asyn
   expect(await update(page)).toBe('activated')
   await page.reload()
   expect(await page.evaluate('library()')).toBe('of one release')
+})
+
+test('an unchanged worker gets the headers of the next release', async ({ page }) => {
+  const site = await webHost(await release('one'))
+  await visit(page, site.url)
+  site.folder = await release('two')
+  site.headers = { 'cross-origin-opener-policy': 'same-origin', 'cross-origin-embedder-policy': 'require-corp' }
+  expect(await update(page)).toBe('activated')
+  await page.reload()
+  const answer = 'new Promise(end => Object.assign(start(), { onmessage: end, onerror: end })).then(it => it.data)'
+  expect(await page.evaluate(answer)).toBe(true)
 })
 
 test('a public file that the web host keeps to itself does not stop the installation', async ({ page }) => {
