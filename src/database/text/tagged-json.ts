@@ -265,9 +265,11 @@ function decodeDate(content: unknown): Result<unknown> {
 function isMisread(text: string): boolean {
   const [, first, second] = /^\s*(\d\d?)[-/.](\d\d?)[-/.]\d/.exec(text)?.map(Number) ?? []
   if (first !== undefined && first !== second && second! <= 12) return true
-  // With slashes, and without its time and zone, each day is read in the local zone.
-  const day = text.replace(timeAndZone, ' ').replaceAll('-', '/')
-  return new Date(day).getMonth() > new Date(day.replace(/\b(29|30|31)\b/, '28')).getMonth()
+  const [iso] = /^\d{4}-\d\d-\d\d/.exec(text) ?? []
+  if (iso !== undefined) return !new Date(iso).toJSON()?.startsWith(iso)
+  // Without its time and zone, the day is read in the local zone.
+  const day = text.replace(timeAndZone, ' ')
+  return new Date(day).getMonth() > new Date(day.replace(/(?<!\d)(29|30|31)(?!\d)/, '28')).getMonth()
 }
 
 const timeAndZone = /T?\d\d?:[\d:.]+\s*([AP]M)?\s*(Z|UTC?|GMT|[ECMP][SD]T)?\s*([+-]\d[\d:]*)?/i
