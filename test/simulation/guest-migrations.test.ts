@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { simulate } from '../../platform/simulation/cluster.ts'
 import { collection } from '../../src/collections/define.ts'
+import type { Draft } from '../../src/index.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 import { type App, nextApp } from './laws/model/app.ts'
@@ -67,7 +68,7 @@ test('a guest reads its own documents by an index, although that of another user
   expect(await cluster.run(notes.liveCount(own).ready)).toBe(1)
 })
 
-type Update = readonly [id: string, change: Fields, path: 'draft' | 'mutator']
+type Update = readonly [id: string, change: Fields, path: 'draft' | 'mutator', end?: 'withdrawn']
 
 /** A guest with a live query makes these updates, and the second release sends them. */
 async function sentOver([first, second]: readonly [App, App], stored: readonly Fields[], updates: readonly Update[]) {
@@ -80,10 +81,15 @@ async function sentOver([first, second]: readonly [App, App], stored: readonly F
     page.db.collections.things.live().subscribe(() => {})
     await site.settle()
     page.hold()
-    for (const [id, change, path] of updates) {
-      draftOf(page.db, { method: 'update', id, change }, path)
+    const withdrawn: Draft[] = []
+    for (const [id, change, path, end] of updates) {
+      const draft = draftOf(page.db, { method: 'update', id, change }, path)
+      if (end === 'withdrawn') withdrawn.push(draft)
       await site.settle()
     }
+    // Withdrawals get their turn. The sender has asked for its own already, and goes on waiting.
+    page.outbox.exclusively = work => work()
+    for (const draft of withdrawn) await draft.withdraw()
     await page.close()
     await site.deploy(second, thisBuild)
     const { db } = await site.open(second)
@@ -94,18 +100,34 @@ async function sentOver([first, second]: readonly [App, App], stored: readonly F
   return site.run(play())
 }
 
+const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
+const flag = (name: string): Field => ({ name, shape: { type: 'boolean' }, presence: 'optional' })
+const [hidden, hiding] = [flag('hidden'), flag('hiding')]
+const flags: App = { library: 'zod', shape: { type: 'object', fields: [id, hidden, hiding] }, indexes: {} }
+const merging = [
+  flags,
+  nextApp(flags, { kind: 'rename', field: hidden, path: 'hidden', partner: hiding, failsFor: undefined }),
+] as const
+
+test('D18 a hidden field does not count if a guest has withdrawn the mutator that set it', async () => {
+  const outcome = await sentOver(
+    merging,
+    [{ id: 'a', hiding: true }],
+    [
+      ['a', { hidden: true }, 'mutator', 'withdrawn'],
+      ['a', { hiding: false }, 'draft'],
+    ],
+  )
+  expect(outcome).toEqual({ document: { id: 'a', fresh: 'second' }, refusals: 1 })
+})
+
 test.each([
   ['mutator', 'second', 2],
   ['draft', 'first', 0],
 ] as const)('D18 a hidden field counts only if the %s in flight before is committed', async (path, fresh, refusals) => {
-  const flag = (name: string): Field => ({ name, shape: { type: 'boolean' }, presence: 'optional' })
-  const [field, partner] = [flag('hidden'), flag('hiding')]
-  const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
-  const first: App = { library: 'zod', shape: { type: 'object', fields: [id, field, partner] }, indexes: {} }
-  const second = nextApp(first, { kind: 'rename', field, path: field.name, partner, failsFor: undefined })
   const stored = ['a', 'b'].map(id => ({ id, hiding: true }))
   // The host asks for the base of the first draft. The others then leave with theirs.
-  const outcome = await sentOver([first, second], stored, [
+  const outcome = await sentOver(merging, stored, [
     ['b', { hiding: false }, 'draft'],
     ['a', { hidden: true }, path],
     ['a', { hiding: false }, 'draft'],
@@ -116,7 +138,6 @@ test.each([
 test('D18 the base of a guest has what a mutator has written between two drafts', async () => {
   const field: Field = { name: 'old', shape: { type: 'number' }, presence: 'optional' }
   const box: Field = { name: 'box', shape: { type: 'object', fields: [field] }, presence: 'optional' }
-  const id: Field = { name: 'id', shape: { type: 'text' }, presence: 'required' }
   const first: App = { library: 'zod', shape: { type: 'object', fields: [id, box] }, indexes: {} }
   const second = nextApp(first, { kind: 'rename', field, path: 'box.old', isConditional: true, failsFor: undefined })
   const outcome = await sentOver(

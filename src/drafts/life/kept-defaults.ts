@@ -28,7 +28,7 @@ export interface KeptBase {
   readonly made?: Fields | undefined
   /** The fields that it has from drafts that were refused since. True: any. */
   readonly refused?: readonly string[] | true | undefined
-  /** True if mutators were pending, and their previews have not written the document. */
+  /** Whether `document` is known to have no write of a pending mutator. */
   readonly isUnmutated?: boolean | undefined
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]

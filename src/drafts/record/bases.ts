@@ -61,12 +61,11 @@ function basesOf(run: Run): (Fields | undefined)[] {
 }
 
 /** Adds the fields that these drafts may write into the document of a later one. True: any. */
-function writtenBy(earlier: readonly Call[], later: Call, known?: KeptBase['refused']): KeptBase['refused'] {
-  const { target, defaults } = later
+function writtenBy(earlier: readonly Call[], { target }: Call, known?: KeptBase['refused']): KeptBase['refused'] {
   if (known === true || target?.write !== 'update') return known
   const names = new Set(known)
   for (const one of earlier) {
-    if (one.isOfApp ? defaults.base.isUnmutated : one.target?.name !== target.name) continue
+    if (!one.isOfApp && one.target?.name !== target.name) continue
     if (one.target?.write !== 'update') return true
     for (const name of Object.keys((one.args as DraftedArgument).change ?? {})) names.add(name)
   }
@@ -170,11 +169,19 @@ export class Bases {
   doubt(refused: Call): Promise<void>[] {
     const { documents, undecided } = this.life.state
     const drafts = refused.target === undefined ? undecided : documents.get(refused.target.name)?.drafts
+    /** For each run, the base from which the next ones follow. */
+    const origins = new Map<string | undefined, KeptBase>()
     return [...(drafts?.added ?? [])].flatMap(call => {
-      const { base } = call.defaults
-      const fields = serialOf(call) > serialOf(refused) ? writtenBy([refused], call, base.refused) : base.refused
-      return fields === base.refused ? [] : this.store(call, { refused: fields })
+      if (call.defaults.base.document !== undefined) origins.set(call.edit?.document, call.defaults.base)
+      const isApart = refused.isOfApp && call.edit !== undefined && origins.get(call.edit.document)?.isUnmutated
+      return serialOf(call) > serialOf(refused) && !isApart ? this.doubtIn(call, refused) : []
     })
+  }
+
+  private doubtIn(call: Call, undone: Call): Promise<void>[] {
+    const known = call.defaults.base.refused
+    const refused = writtenBy([undone], call, known)
+    return refused === known ? [] : [this.store(call, { refused })]
   }
 
   private baseOf(call: Call): Fields | undefined {
@@ -195,9 +202,9 @@ export class Bases {
     if (result === undefined) return undefined
     const next = run[at + 1]
     if (next === undefined) call.edit!.remember(result)
-    return next !== undefined && next.defaults.base.document === undefined
-      ? this.store(next, { document: result })
-      : undefined
+    if (next === undefined || next.defaults.base.document !== undefined) return undefined
+    const origin = run.slice(0, at + 1).findLast(({ defaults }) => defaults.base.document !== undefined)
+    return this.store(next, { document: result, isUnmutated: origin?.defaults.base.isUnmutated })
   }
 
   /** For a draft that is withdrawn. The bases of its successors lose its change. */
@@ -211,8 +218,11 @@ export class Bases {
     let base = bases[at]
     for (let i = at + 1; i < run.length && base !== undefined; i++) {
       const next = run[i]!
-      // Another write lies between the two.
-      if (!edit.isSame(bases[i], after(run[i - 1]!, bases[i - 1]))) break
+      // Another write lies between the two, so the change cannot be taken out of the other bases.
+      if (!edit.isSame(bases[i], after(run[i - 1]!, bases[i - 1]))) {
+        saving.push(...run.slice(i).flatMap(one => this.doubtIn(one, call)))
+        break
+      }
       if (i === at + 1 || next.defaults.base.document !== undefined) saving.push(this.store(next, { document: base }))
       base = after(next, base)
     }
@@ -222,7 +232,8 @@ export class Bases {
 
   /** Call it after a draft was withdrawn here. Its mutator may have written any document. */
   async readAgainAfter(withdrawn: Call): Promise<void> {
-    if (!this.isOfKnownMutator(withdrawn) || !this.hasData) return
+    if (!withdrawn.isOfApp) return
+    if (!this.hasData || !this.isOfKnownMutator(withdrawn)) return void (await Promise.all(this.doubt(withdrawn)))
     for (const call of this.life.state.undecided.all) this.keep(call)
     await this.settled
   }
@@ -233,6 +244,7 @@ export class Bases {
   private async keepAll(wanted: ReadonlySet<Call>): Promise<void> {
     // Before the reads: a draft committed meanwhile may count twice, but must not be missed.
     const runs = this.runs(wanted)
+    const hasMutators = this.life.state.ofApp.size > 0
     const previewed = await this.previewed(wanted).catch(unknown)
     const found = new Map<Call, { readonly document: Fields; readonly made: Fields | undefined }>()
     // The read of each document begins with the catalog, which one message fetches for all.
@@ -269,15 +281,19 @@ export class Bases {
     const saving: Promise<void>[] = []
     for (const run of runs) {
       let implied: Fields | undefined
+      let origin: KeptBase | undefined
       for (const call of run.filter(({ isDecided }) => !isDecided)) {
-        const base = found.get(call)
-        const isImplied = base !== undefined && call.edit!.isSame(base.document, implied)
-        const kept = call.defaults.base
-        // In newer code, a mutator may fail that has written the base.
-        const isUnmutated = (previewed?.get(call)?.isMutated === false && !isOld(call)) || undefined
-        const isNews = !isImplied || kept.document !== undefined || kept.isUnmutated !== isUnmutated
-        if (base !== undefined && (isNews || base.made !== undefined))
-          saving.push(this.store(call, { ...base, isUnmutated, ...(isImplied && { document: undefined }) }))
+        const [base, seen] = [found.get(call), previewed?.get(call)]
+        if (base !== undefined) {
+          const { isSame } = call.edit!
+          // Mutators whose writes cancel out count too, because only one of them may be refused.
+          const isImplied = isSame(base.document, implied) && !(seen?.isMutated && origin?.isUnmutated)
+          const isUnmutated = !hasMutators || (seen?.isMutated === false && isSame(seen.document, base.document))
+          if (!isImplied) saving.push(this.store(call, { ...base, isUnmutated }))
+          else if (base.made !== undefined || call.defaults.base.document !== undefined)
+            saving.push(this.store(call, { ...base, document: undefined }))
+        }
+        if (call.defaults.base.document !== undefined) origin = call.defaults.base
         implied = after(call, call.defaults.base.document ?? implied)
       }
     }

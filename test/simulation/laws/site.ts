@@ -1,6 +1,7 @@
 /** The simulated devices of one case: the user's pages, and the peer or host that has the data. */
 import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
+import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
 import { type GuestCore, openGuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/sync/replica/replica.ts'
@@ -18,6 +19,7 @@ import { collectionsOf, Generator } from './validators.ts'
 
 export interface Page {
   readonly db: Handle
+  readonly outbox: Outbox
   /** Keeps the page from sending its drafts, until the returned function is called. */
   hold(): () => void
   close(): Promise<void>
@@ -112,7 +114,7 @@ export class Site {
       })
       return release
     }
-    return { db, hold, close: () => db.close() }
+    return { db, outbox, hold, close: () => db.close() }
   }
 
   private async openStore(): Promise<void> {

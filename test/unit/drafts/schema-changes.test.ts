@@ -266,6 +266,17 @@ describe('D18 a field that a merge hides', () => {
     expect([row, refused.length]).toEqual([{ id: 'a', state }, refusals])
   })
 
+  test('is in doubt if a withdrawn draft has set it before a mutator', async () => {
+    const { db, rows, upgrade } = await deviceWith(merging, { done: false, known: false })
+    const first = rows.update('a', { known: true })
+    db.mutate.set({ done: true })
+    await rows.update('a', { done: false }).kept
+    await first.withdraw()
+    await db.collections.rows.update('a', { done: true } as never)
+    const { row, refused } = await upgrade()
+    expect([row, refused.at(-1)?.reason]).toEqual([{ id: 'a', state: 'done' }, expect.stringContaining('"known"')])
+  })
+
   test('is not in doubt if the refused mutator has written another document', async () => {
     const { db, rows, upgrade } = await deviceWith(merging, { done: true, known: true })
     await db.collections.rows.put({ id: 'b', done: true, known: false } as never)
