@@ -109,6 +109,35 @@ test('drafts return to their room after a join that has failed, also with discar
   expect(await w.notesOf(w.laptop)).toBe(edited)
 })
 
+test.each([
+  ['has no data', [], undefined],
+  ['discards its data', ['old'], 'discard-local'],
+] as const)('drafts wait for the room of an awaited join if the device %s', async (_, ids, onConflict) => {
+  const w = await world('awaited')
+  const { db } = await w.device('tablet', ...ids)
+  w.cluster.isolate('laptop')
+  w.cluster.isolate('phone')
+  const joining = db.cluster.join(w.first, { ...(onConflict && { onConflict }) })
+  await w.cluster.advance(500)
+  db.draft.notes.update('b', { text: 'edit' })
+  db.draft.notes.insert({ id: 'c', text: 'new' })
+  await w.cluster.advance(500)
+  w.cluster.heal()
+  await w.cluster.run(joining)
+  expect(await w.notesOf(w.laptop)).toBe(`a=laptop ${edited}`)
+})
+
+test('drafts run alone once an awaited join has failed', async () => {
+  const w = await world('in vain')
+  const tablet = await w.device('tablet')
+  w.cluster.isolate('tablet')
+  const joining = tablet.db.cluster.join(w.first, { timeoutMs: 1000 })
+  await w.cluster.advance(500)
+  tablet.db.draft.notes.insert({ id: 'c', text: 'new' })
+  await expect(w.cluster.run(joining)).rejects.toMatchObject({ code: 'TIMEOUT' })
+  expect(await w.notesOf(tablet)).toBe('c=new')
+})
+
 test('drafts follow their data into a copy', async () => {
   const w = await world('share')
   await w.leaveAndEdit()

@@ -100,7 +100,7 @@ export class Sender {
       this.status = status
       const { cluster } = status
       if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
-      const reach = reachOf(cluster, options.room)
+      const reach = status.draftRooms?.isSought ? 'nowhere' : reachOf(cluster, options.room)
       if (reach === options.life.state.reach) return
       this.kept = undefined
       options.life.dispatch({ type: 'reach', reach })

@@ -4,7 +4,7 @@
  * A passage is noted when a join begins, and counts only once the data are in its target. So a join
  * that fails needs no undoing: the next one for that room replaces the note.
  */
-import { type RoomHash, roomHash } from '../../cluster/life/home.ts'
+import { isAtHome, type RoomHash, roomHash } from '../../cluster/life/home.ts'
 import { formerOf } from '../../core-ports/link.ts'
 import type { CoreJoin, DraftRooms } from '../../core-ports/ports.ts'
 import type { Passage } from './link-file.ts'
@@ -57,6 +57,13 @@ export function onlyInserts(passages: readonly Passage[], link: string | undefin
 const showsFormerData = (view: View): boolean =>
   view.stay?.onConflict === 'merge' || (view.stay?.onConflict !== 'discard-local' && view.hasData)
 
+/** During an awaited join such a store takes writes, but drafts would be lost with it. */
+function isSought(view: View): boolean {
+  const { stay } = view
+  if (stay?.bootstrap !== false || view.hasOtherMembers || isAtHome(view.home, roomHash(stay.room))) return false
+  return stay.onConflict === 'discard-local' || !view.hasData
+}
+
 /** @param link The stored link, which names the room's moves. */
 export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): DraftRooms {
   const { stay } = view
@@ -74,5 +81,5 @@ export function draftRooms(passages: readonly Passage[], link: string | undefine
     const takes = rooms.get(from) ?? 'none'
     return takes === 'all' ? [] : [{ room: from, takes }]
   })
-  return { current, left }
+  return { current, isSought: isSought(view), left }
 }
