@@ -60,6 +60,10 @@ function basesOf(run: Run): (Fields | undefined)[] {
   })
 }
 
+/** A base that is not stored follows from the last one that is. */
+const isUnmutatedAt = (run: Run, at: number): boolean | undefined =>
+  run.slice(0, at + 1).findLast(({ defaults }) => defaults.base.document !== undefined)?.defaults.base.isUnmutated
+
 /** Adds the fields that these drafts may write into the document of a later one. True: any. */
 function writtenBy(earlier: readonly Call[], { target }: Call, known?: KeptBase['refused']): KeptBase['refused'] {
   if (known === true || target?.write !== 'update') return known
@@ -203,8 +207,7 @@ export class Bases {
     const next = run[at + 1]
     if (next === undefined) call.edit!.remember(result)
     if (next === undefined || next.defaults.base.document !== undefined) return undefined
-    const origin = run.slice(0, at + 1).findLast(({ defaults }) => defaults.base.document !== undefined)
-    return this.store(next, { document: result, isUnmutated: origin?.defaults.base.isUnmutated })
+    return this.store(next, { document: result, isUnmutated: isUnmutatedAt(run, at) })
   }
 
   /** For a draft that is withdrawn. The bases of its successors lose its change. */
@@ -223,7 +226,8 @@ export class Bases {
         saving.push(...run.slice(i).flatMap(one => this.doubtIn(one, call)))
         break
       }
-      if (i === at + 1 || next.defaults.base.document !== undefined) saving.push(this.store(next, { document: base }))
+      if (i === at + 1 || next.defaults.base.document !== undefined)
+        saving.push(this.store(next, { document: base, isUnmutated: isUnmutatedAt(run, i) }))
       base = after(next, base)
     }
     if (base !== undefined) edit.remember(base)

@@ -277,12 +277,13 @@ describe('D18 a field that a merge hides', () => {
     expect([row, refused.at(-1)?.reason]).toEqual([{ id: 'a', state: 'done' }, expect.stringContaining('"known"')])
   })
 
-  test('is not in doubt if the refused mutator has written another document', async () => {
+  test.each([false, true])('is not in doubt over a mutator of another document; withdrawal: %s', async withdraws => {
     const { db, rows, upgrade } = await deviceWith(merging, { done: true, known: true })
     await db.collections.rows.put({ id: 'b', done: true, known: false } as never)
     db.mutate.set({ id: 'b', known: true })
-    rows.update('a', { done: true })
+    const first = rows.update('a', { done: true })
     await rows.update('a', { done: false }).kept
+    if (withdraws) await first.withdraw()
     const { row, refused } = await upgrade()
     expect([row, refused.length]).toEqual([{ id: 'a', state: 'begun' }, 1])
   })
