@@ -127,6 +127,14 @@ test.each([
   expect(await w.notesOf(w.laptop)).toBe(`a=laptop ${edited}`)
 })
 
+test.each([1, 2, 3, 4, 5, 6, 7, 8])('a draft just before a discard-local join stays local, seed %i', async seed => {
+  const w = await world(`before ${seed}`)
+  const { db } = await w.device('tablet', 'a')
+  db.draft.notes.delete('a')
+  await w.cluster.run(db.cluster.join(w.first, { onConflict: 'discard-local' }))
+  expect(await w.notesOf(w.laptop)).toBe('a=laptop b=laptop')
+})
+
 test('drafts run alone once an awaited join has failed', async () => {
   const w = await world('in vain')
   const tablet = await w.device('tablet')

@@ -60,6 +60,7 @@ import { assert, unreachable } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef } from '../../database/collection-layer.ts'
+import { roomDigitsOf } from '../format/draft-id.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import { isDisplaced } from './claims.ts'
 import { Ordered, serialOf } from './ordered.ts'
@@ -155,6 +156,8 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
   if (opening !== undefined && (draft.isOwn ? state.user === 'pending' : state.openings.get(opening) !== 'released'))
     return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
+  // The drafts from before the join are meant for the local data, and must not reach the room.
+  if (state.reach === 'seeking' && roomDigitsOf(draft.id) !== '') return 'offline'
   if (state.pauses > 0) return 'paused'
   if (isBehind(state, draft)) return 'behind'
   // D13: a database that closes cannot wait.

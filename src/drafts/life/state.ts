@@ -107,9 +107,9 @@ export interface Origin<D> {
 
 /**
  * Where a draft would be committed now. `away`: outside of the room of the drafts. `alone`: in this
- * database, which needs no other peer.
+ * database, which needs no other peer. `seeking`: in a store that the data of a room will replace.
  */
-export type Reach = 'nowhere' | 'away' | 'alone' | 'room'
+export type Reach = 'nowhere' | 'away' | 'alone' | 'seeking' | 'room'
 
 export type Hold =
   | 'closed'

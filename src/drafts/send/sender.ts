@@ -100,7 +100,7 @@ export class Sender {
       this.status = status
       const { cluster } = status
       if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
-      const reach = status.draftRooms?.isSought ? 'nowhere' : reachOf(cluster, options.room)
+      const reach = reachOf(status, options.room)
       if (reach === options.life.state.reach) return
       this.kept = undefined
       options.life.dispatch({ type: 'reach', reach })
@@ -291,12 +291,14 @@ export class Sender {
   }
 }
 
-function reachOf(cluster: ReturnType<Backend['statusSnapshot']>['cluster'], home: string | undefined): Reach {
+function reachOf(status: StatusSnapshot, home: string | undefined): Reach {
+  const { cluster } = status
   const { health, room, access } = cluster
   // The drafts of a guest without access, or whose room is gone, are refused at once.
   const isExcluded = health === 'left' && access !== undefined
   // A draft may need the data that are missing, and the watermark is among those.
   if (!isExcluded && ((health !== 'ok' && health !== 'solo') || lacksData(cluster))) return 'nowhere'
+  if (home === undefined && status.draftRooms?.isSought) return 'seeking'
   if (home === undefined) return health === 'solo' ? 'alone' : 'room'
   // A peer alone in its room still looks for the others, whose data may not get its writes.
   return health === 'solo' || home.normalize() !== room?.normalize() ? 'away' : 'room'
