@@ -309,7 +309,7 @@ export interface StatusSnapshot {
 export interface DraftRooms {
   /** The room that a new draft is for. Undefined for a lone database. */
   readonly current: number | undefined
-  /** The device looks for that room, whose data will replace its store. */
+  /** The store only stands in until a join brings the data of a room. */
   readonly isSought?: boolean
   /** The rooms that this device has left, and whose drafts may not all run on its present data. */
   readonly left: readonly { readonly room: number; readonly takes: 'inserts' | 'none' }[]

@@ -336,8 +336,8 @@ export class DraftDriver implements SentDrafts {
     const settling = state.undecided.size > 0 ? elsewhere?.settleOwner?.(closingMs) : undefined
     // The constructor has asked first, so the machine knows the user after this.
     if (settling !== undefined) await settling.then(elsewhere!.confirmOwner)
-    if (last !== undefined && offline === true && state.reach === 'alone' && state.undecided.size > 0)
-      await this.finish(last)
+    const isAlone = state.reach === 'alone' || state.reach === 'seeking'
+    if (last !== undefined && offline === true && isAlone && state.undecided.size > 0) await this.finish(last)
     const stopping = this.sender.stopUpload(closingMs)
     if (stopping !== undefined) await stopping
     this.sender.stop()

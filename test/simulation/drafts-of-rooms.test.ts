@@ -135,6 +135,24 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])('a draft just before a discard-local join st
   expect(await w.notesOf(w.laptop)).toBe('a=laptop b=laptop')
 })
 
+test.each([0, 1, 2, 4, 8, 16])('drafts outlast a discard-local join that ends %i ms after the drop', async ms => {
+  const w = await world('cancelled')
+  await w.leaveAndEdit()
+  const { cluster } = w.phone.db
+  const [{ clusterId }, stop] = [cluster.status(), new AbortController()]
+  const joining = cluster.join(w.second, { onConflict: 'discard-local', signal: stop.signal }).catch(() => {})
+  while (cluster.status().clusterId === clusterId) await w.cluster.advance(1)
+  w.cluster.isolate('phone')
+  await w.cluster.advance(ms)
+  stop.abort()
+  await w.cluster.run(joining)
+  await w.cluster.advance(3000)
+  expect(w.listed()).toBe('kept,kept,kept')
+  w.cluster.heal()
+  await w.join(w.first, 'discard-local', false)
+  expect(await w.notesOf(w.laptop)).toBe(edited)
+})
+
 test('drafts run alone once an awaited join has failed', async () => {
   const w = await world('in vain')
   const tablet = await w.device('tablet')

@@ -123,6 +123,8 @@ export interface View {
   readonly isOver: boolean
   /** The store is being dropped, which nothing can stop. */
   readonly isDropping: boolean
+  /** The store has taken the place of an earlier one. */
+  readonly isReplaced: boolean
   readonly isForked: boolean
   /** The peer is forked, or is giving way to another cluster in its room. */
   readonly isRepairing: boolean

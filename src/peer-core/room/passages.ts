@@ -57,10 +57,14 @@ export function onlyInserts(passages: readonly Passage[], link: string | undefin
 const showsFormerData = (view: View): boolean =>
   view.stay?.onConflict === 'merge' || (view.stay?.onConflict !== 'discard-local' && view.hasData)
 
-/** During an awaited join such a store takes writes, but drafts would be lost with it. */
+/** Such a store takes writes, but the drafts of a room would be refused there, or lost with it. */
 function isSought(view: View): boolean {
-  const { stay } = view
-  if (stay?.bootstrap !== false || view.hasOtherMembers || isAtHome(view.home, roomHash(stay.room))) return false
+  const { stay, home } = view
+  if (view.hasOtherMembers) return false
+  // A join has ended after it had dropped the former store.
+  if (stay === undefined)
+    return !view.hasData && (home.standing === 'none' ? view.isReplaced : home.standing === 'asked')
+  if (stay.bootstrap !== false || isAtHome(home, roomHash(stay.room))) return false
   return stay.onConflict === 'discard-local' || !view.hasData
 }
 
@@ -70,7 +74,7 @@ export function draftRooms(passages: readonly Passage[], link: string | undefine
   const own = roomOfData(passages, view)
   const sought = stay === undefined ? own : roomHash(stay.room)
   const current = own !== undefined && own !== sought && showsFormerData(view) ? own : sought
-  if (current === undefined) return { current, left: [] }
+  if (current === undefined) return { current, isSought: isSought(view), left: [] }
   const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])
   for (const { room } of formerOf(link)) rooms.set(room, 'all')
   for (const { cluster, from, to, takes = cluster === view.cluster ? 'all' : undefined } of passages) {

@@ -48,6 +48,9 @@ export const viewOf = ({ life, platform: { random }, copy }: Seen, stays: Stays)
   get isDropping() {
     return life.current.phase.type === 'replacing'
   },
+  get isReplaced() {
+    return life.store.generation > 1
+  },
   get isForked() {
     return life.peer.isForked
   },
