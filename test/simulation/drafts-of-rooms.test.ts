@@ -46,7 +46,18 @@ async function world(seed: string) {
   }
   const join = (link: string, onConflict: 'merge' | 'discard-local', crashes: boolean): Promise<unknown> =>
     crashes ? joinAndCrash(link, onConflict) : cluster.run(phone.db.cluster.join(link, { onConflict }))
-  return { cluster, device, laptop, other, phone, first, second, leaveAndEdit, notesOf, listed, join }
+  /** The phone gives up its join of the second room this long after it has dropped its store. */
+  const dropAndAbort = async (ms: number): Promise<void> => {
+    const [{ clusterId }, stop] = [phone.db.cluster.status(), new AbortController()]
+    const joining = phone.db.cluster.join(second, { onConflict: 'discard-local', signal: stop.signal }).catch(() => {})
+    while (phone.db.cluster.status().clusterId === clusterId) await cluster.advance(1)
+    cluster.isolate('phone')
+    await cluster.advance(ms)
+    stop.abort()
+    await cluster.run(joining)
+    cluster.heal()
+  }
+  return { cluster, device, laptop, other, phone, first, second, leaveAndEdit, notesOf, listed, join, dropAndAbort }
 }
 
 const edited = 'b=edit c=new'
@@ -138,19 +149,20 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])('a draft just before a discard-local join st
 test.each([0, 1, 2, 4, 8, 16])('drafts outlast a discard-local join that ends %i ms after the drop', async ms => {
   const w = await world('cancelled')
   await w.leaveAndEdit()
-  const { cluster } = w.phone.db
-  const [{ clusterId }, stop] = [cluster.status(), new AbortController()]
-  const joining = cluster.join(w.second, { onConflict: 'discard-local', signal: stop.signal }).catch(() => {})
-  while (cluster.status().clusterId === clusterId) await w.cluster.advance(1)
-  w.cluster.isolate('phone')
-  await w.cluster.advance(ms)
-  stop.abort()
-  await w.cluster.run(joining)
+  await w.dropAndAbort(ms)
   await w.cluster.advance(3000)
   expect(w.listed()).toBe('kept,kept,kept')
-  w.cluster.heal()
   await w.join(w.first, 'discard-local', false)
   expect(await w.notesOf(w.laptop)).toBe(edited)
+})
+
+test('a draft on the emptied store ends the wait, and stays out of the next room', async () => {
+  const w = await world('emptied')
+  await w.leaveAndEdit()
+  await w.dropAndAbort(4)
+  await w.cluster.run(w.phone.db.draft.notes.put({ id: 'b', text: 'alone' }).committed)
+  await w.join(w.second, 'discard-local', false)
+  expect(await w.notesOf(w.other)).toBe('a=other b=other')
 })
 
 test('drafts run alone once an awaited join has failed', async () => {

@@ -147,6 +147,8 @@ export function gate(state: View, { inFlight, attempted, canRecall }: Ahead): (n
   }
 }
 
+const namesRoom = ({ id }: Life): boolean => roomDigitsOf(id) !== ''
+
 /** What holds the draft whether others are in flight or not. */
 export function holdOf(state: View, draft: Life): Hold | undefined {
   const opening = draft.stored?.opening
@@ -156,8 +158,8 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
   if (opening !== undefined && (draft.isOwn ? state.user === 'pending' : state.openings.get(opening) !== 'released'))
     return 'unconfirmed'
   if (state.reach === 'nowhere') return 'offline'
-  // The drafts from before the join are meant for the local data, and must not reach the room.
-  if (state.reach === 'seeking' && roomDigitsOf(draft.id) !== '') return 'offline'
+  // A draft without a room is meant for the local data. It must not wait, even behind another one.
+  if (state.reach === 'seeking' && namesRoom(draft) && namesRoom(state.undecided.all.at(-1) ?? draft)) return 'offline'
   if (state.pauses > 0) return 'paused'
   if (isBehind(state, draft)) return 'behind'
   // D13: a database that closes cannot wait.

@@ -85,7 +85,7 @@ function viewOf(world: World): View {
     ...{
       isOver: false,
       isDropping: false,
-    isReplaced: false,
+      isReplaced: false,
       hasData: false,
       isForked: false,
       isRepairing: false,
