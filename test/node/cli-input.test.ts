@@ -75,7 +75,8 @@ describe('keys and values as text', () => {
 
   test('a date is refused if JavaScript would read another day', () => {
     const isRead = (text: string) => parseValue(JSON.stringify({ $date: text })).ok
-    expect(['01/02/2026', '1.2.2026', '2026-02-30Z', '30Feb2026', '2026-04-31T10:00Z'].filter(isRead)).toEqual([])
+    expect(['01/02/2026', '1.2.2026', '2026-02-30', '2026-04-31T10:00Z'].filter(isRead)).toEqual([])
+    expect(['2026-02-30Z', '30Feb2026'].filter(isRead)).toEqual([])
     expect(['02/13/2026', '2028-02-29', '2026-01-31T23:00-05:00', 'Feb 1, 2026'].every(isRead)).toBe(true)
     const forms = ['02/DD/2026', '2026/02/DD', 'Feb DD, 2026 11:30 PM', 'DD-Feb-2026', 'Feb DD 23:31:29 GMT-0800 2026']
     expect(forms.map(form => form.replace('DD', '29')).filter(isRead)).toEqual([])
