@@ -14,7 +14,7 @@ import { loadOverMigration } from '../inference/loaded.ts'
 import { migrated } from '../inference/migrated-document.ts'
 import type { Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
-import type { DefaultsIn } from '../schema/defaults.ts'
+import { type DefaultsIn, filledIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
@@ -53,8 +53,8 @@ export function draftedEdit(
     if (from === version) return insertedOf(definition, fields)
     return migrated(fields, from, definition).then(document => insertedOf(definition, document))
   }
-  const editOf = (given: Fields, run?: Run): Edit =>
-    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, defaults, run)
+  const editOf = (given: Fields, run?: Run, ofRun = defaults): Edit =>
+    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, ofRun, run)
   const edit = editOf(fields)
   const over = (plain: Edit, decide: (current: Fields, stored?: StoredBytes) => Soon<Fields>): Edit => ({
     ...plain,
@@ -62,7 +62,11 @@ export function draftedEdit(
   })
   if (from === version) {
     return over(edit, current => {
-      const filledEditOf = (given: Fields, run: Run) => editOf(withFillings(names?.['filled'], current, given), run)
+      const filledEditOf = (given: Fields, run: Run): Edit => {
+        const filled = withFillings(names?.['filled'], current, given)
+        const ofCall = filled === given ? [] : filledIn(merged(current, filled), merged(current, given))
+        return editOf(filled, run, defaults && { ...defaults, ofCall })
+      }
       return carriedOut(withNames(definition, { write, fields, names, editOf: filledEditOf }, current))
     })
   }

@@ -29,6 +29,11 @@ export interface DefaultsIn {
   readonly space: string
   /** The call has an idempotency key, which another database may have used. */
   readonly mayRepeat?: boolean
+  /**
+   * The defaults in the input that the call of a draft has drawn. They are recorded as if this run
+   * had drawn them, because a sender of release 0.5 finds them only there.
+   */
+  readonly ofCall?: Filled
 }
 
 /**
@@ -38,11 +43,13 @@ export interface DefaultsIn {
 export function* validatedWithDefaults(
   definition: Definition,
   given: unknown,
-  { defaults, space }: DefaultsIn,
+  { defaults, space, ofCall = [] }: DefaultsIn,
 ): Steps<Fields> {
   const { name: collection, key, version } = definition
+  const passed = ofCall.reduce((rest, [path]) => withValueAt(rest, path, undefined), given)
   let digests: Write | undefined
-  const write = (): Write => (digests ??= { space, collection, id: digestOf(fieldOf(given, key)), ...digestsOf(given) })
+  const write = (): Write =>
+    (digests ??= { space, collection, id: digestOf(fieldOf(given, key)), ...digestsOf(passed) })
   // Before any wait, so that the order of the calls decides.
   const draft = defaults.beginInDraft?.(write)
   const earlier = draft !== undefined || defaults.earlier.length === 0 ? draft?.earlier : defaults.claim(write())
@@ -73,10 +80,10 @@ export function* validatedWithDefaults(
     made = withAll(made, [...kept, ...gained])
     if (draft !== undefined) draft.hasDefaults = true
     // The earlier record stands, unless release 0.4 wrote it, or the schema has gained a default.
-    if (earlier.elements !== undefined && filledIn(made, given).length === earlier.fields.length) return made
+    if (earlier.elements !== undefined && filledIn(made, passed).length === earlier.fields.length) return made
   } else if (earlier !== undefined || draft !== undefined) {
     const drawn = filledIn(made, given)
-    if (drawn.length === 0) return made
+    if (drawn.length + ofCall.length === 0) return made
     const moved = movesOf(earlier?.elements ?? [], earlier ? elementsOf(given, drawn) : [])
     const kept: Filled = (earlier?.fields ?? []).flatMap(([path, value]) =>
       moved(path) && valueAt(given, moved(path)!) === undefined ? [[moved(path)!, value]] : [],
@@ -84,7 +91,7 @@ export function* validatedWithDefaults(
     if (draft === undefined) made = yield* withRandomDefaults(definition, given, made, kept)
     else [made, ids] = yield* withIds(definition, draft, { given, made, drawn, kept, moved })
   }
-  fields = filledIn(made, given).map(([path, value]) => [path, copyOf(value)])
+  fields = filledIn(made, passed).map(([path, value]) => [path, copyOf(value)])
   id = made[key]
   if (typeof ids?.[0]?.seed === 'number' && isRecord(given))
     shown = digestsOf(Object.fromEntries(Object.entries(made).filter(([name]) => given[name] !== undefined))).parts
