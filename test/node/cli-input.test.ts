@@ -8,7 +8,7 @@ import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeServeFile } from '../../platform/node/control/address-file.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { keyToText, parseKey, parseValue, valueToText } from '../../src/database/text/tagged-json.ts'
@@ -82,6 +82,13 @@ describe('keys and values as text', () => {
     expect(forms.map(form => form.replace('DD', '29')).filter(isRead)).toEqual([])
     const valid = forms.flatMap(form => [form.replace('DD', '28'), form.replace('DD', '29').replace('2026', '2028')])
     expect([...valid, '3/31/30', '2026-03-01T00:30:00+14:00'].filter(text => !isRead(text))).toEqual([])
+  })
+
+  test('an impossible day with a zone and no time is refused west of Greenwich, too', () => {
+    vi.stubEnv('TZ', 'America/Los_Angeles')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const days = ['Feb 29 2026 UTC', 'Apr 31 2026 GMT', 'Apr 30 2026 GMT', 'Mar 1 2026 GMT+0530']
+    expect(days.map($date => parseValue(JSON.stringify({ $date })).ok)).toEqual([false, false, true, true])
   })
 
   test('arrays keep their named properties, and objects that look like that stay objects', () => {

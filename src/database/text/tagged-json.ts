@@ -268,11 +268,12 @@ function isMisread(text: string): boolean {
   const [iso] = /^\d{4}-\d\d-\d\d/.exec(text) ?? []
   if (iso !== undefined) return !new Date(iso).toJSON()?.startsWith(iso)
   // Without its time and zone, the day is read in the local zone.
-  const day = text.replace(timeAndZone, ' ')
+  const day = text.replace(timeAndZone, ' ').replace(zoneAlone, ' ')
   return new Date(day).getMonth() > new Date(day.replace(/(?<!\d)(29|30|31)(?!\d)/, '28')).getMonth()
 }
 
 const timeAndZone = /T?\d\d?:[\d:.]+\s*([AP]M)?\s*(Z|UTC?|GMT|[ECMP][SD]T)?\s*([+-]\d[\d:]*)?/i
+const zoneAlone = /\b(Z|UTC?|GMT|[ECMP][SD]T)\b([+-]\d[\d:]*)?/i
 
 /** Missing in older platforms. */
 const { Float16Array } = globalThis as { readonly Float16Array?: Float32ArrayConstructor }
