@@ -47,9 +47,9 @@ async function world(seed: string) {
   const join = (link: string, onConflict: 'merge' | 'discard-local', crashes: boolean): Promise<unknown> =>
     crashes ? joinAndCrash(link, onConflict) : cluster.run(phone.db.cluster.join(link, { onConflict }))
   /** The phone gives up its join of the second room this long after it has dropped its store. */
-  const dropAndAbort = async (ms: number): Promise<void> => {
+  const dropAndAbort = async (ms: number, onConflict: 'merge' | 'discard-local' = 'discard-local'): Promise<void> => {
     const [{ clusterId }, stop] = [phone.db.cluster.status(), new AbortController()]
-    const joining = phone.db.cluster.join(second, { onConflict: 'discard-local', signal: stop.signal }).catch(() => {})
+    const joining = phone.db.cluster.join(second, { onConflict, signal: stop.signal }).catch(() => {})
     while (phone.db.cluster.status().clusterId === clusterId) await cluster.advance(1)
     cluster.isolate('phone')
     await cluster.advance(ms)
@@ -163,6 +163,43 @@ test('a draft on the emptied store ends the wait, and stays out of the next room
   await w.cluster.run(w.phone.db.draft.notes.put({ id: 'b', text: 'alone' }).committed)
   await w.join(w.second, 'discard-local', false)
   expect(await w.notesOf(w.other)).toBe('a=other b=other')
+})
+
+test.each([0, 16])('a new draft runs alone if the merge of no data ends %i ms after the drop', async ms => {
+  const w = await world('cancelled merge')
+  const owner = await w.device('owner')
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await w.join(await w.cluster.run(owner.db.cluster.share({ via })), 'discard-local', false)
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await w.dropAndAbort(ms, 'merge')
+  await w.cluster.advance(1000)
+  w.phone.db.draft.notes.insert({ id: 'c', text: 'new' })
+  expect([await w.notesOf(w.phone), w.listed()]).toEqual(['c=new', ''])
+})
+
+const named = { room: 'named', secret: '0123456789abcdef0123456789abcdef', signaling: [via] }
+
+test('drafts on the emptied store return to a room that the join might also create', async () => {
+  const w = await world('named')
+  const owner = await w.device('owner', 'a', 'b')
+  const join = () => w.cluster.run(w.phone.db.cluster.join({ ...named, onConflict: 'discard-local' }))
+  await w.cluster.run(owner.db.cluster.join({ ...named, bootstrap: true }))
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await join()
+  await w.leaveAndEdit()
+  await w.dropAndAbort(4)
+  await w.cluster.advance(3000)
+  await join()
+  expect([await w.notesOf(owner), w.listed()]).toEqual([edited, ''])
+})
+
+test('a draft commits in a room that the emptied store has created', async () => {
+  const w = await world('created')
+  await w.cluster.run(w.phone.db.cluster.leave())
+  await w.dropAndAbort(4)
+  await w.cluster.run(w.phone.db.cluster.join(named))
+  w.phone.db.draft.notes.insert({ id: 'c', text: 'new' })
+  expect([await w.notesOf(w.phone), w.listed()]).toEqual(['c=new', ''])
 })
 
 test('drafts run alone once an awaited join has failed', async () => {

@@ -64,14 +64,16 @@ function isSought(view: View): boolean {
   // A join has ended after it had dropped the former store.
   if (stay === undefined)
     return !view.hasData && (home.standing === 'none' ? view.isReplaced : home.standing === 'asked')
-  if (stay.bootstrap !== false || isAtHome(home, roomHash(stay.room))) return false
+  if (stay.bootstrap === true || isAtHome(home, roomHash(stay.room))) return false
+  if (stay.bootstrap === 'auto') return view.isReplaced && !view.hasData
   return stay.onConflict === 'discard-local' || !view.hasData
 }
 
 /** @param link The stored link, which names the room's moves. */
 export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): DraftRooms {
   const { stay } = view
-  const own = roomOfData(passages, view)
+  // An emptied store has the data of no room, whatever its last join would have taken along.
+  const own = stay === undefined && isSought(view) ? undefined : roomOfData(passages, view)
   const sought = stay === undefined ? own : roomHash(stay.room)
   const current = own !== undefined && own !== sought && showsFormerData(view) ? own : sought
   if (current === undefined) return { current, isSought: isSought(view), left: [] }
