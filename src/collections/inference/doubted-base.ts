@@ -8,6 +8,7 @@ import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isSame, valueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { declaredNames, namesIn } from './declared-names.ts'
 import { matches, Probes, type Sample, touches } from './probes.ts'
@@ -50,6 +51,8 @@ interface Outcome {
   readonly change: Fields
   readonly before: Sample
   readonly after: Sample
+  /** What the update would store. */
+  readonly document: Fields
 }
 
 /**
@@ -67,16 +70,17 @@ export async function assertConfirmed(outcome: Outcome, derived: readonly Place[
 
 async function unconfirmedAmong(outcome: Outcome, derived: readonly Place[], doubted: unknown) {
   if (!doubted) return undefined
-  const { probes, current, change, before, after } = outcome
+  const { probes, current, change, before, after, document } = outcome
   const names = new Set(Object.keys(before.input))
   for (const { input } of [before, after]) await probes.run(input, absent => void names.add(absent))
   const isStored = (place: Place): boolean => matches(valueAt(before.steady, place), valueAt(current, place))
+  const mayBeStored = ([name]: Place): boolean => !fieldsOf(probes.definition).strips([], name!, document, 'every')
   for (const name of isArray(doubted) ? doubted.map(String) : names) {
     const value = fieldOf(before.input, name)
     const isKept = value !== undefined && isSame(value, fieldOf(current, name)) && isStored([name])
     if (isKept || Object.hasOwn(change, name)) continue
     for (const other of probes.othersThan(value).filter(one => !isSame(one, value))) {
-      const { places } = await probes.effectOf(after, { [name]: other })
+      const places = (await probes.effectOf(after, { [name]: other })).places.filter(mayBeStored)
       if (places.length === 0) continue
       const shown = await probes.effectOf(before, { [name]: other })
       if (shown.result === undefined || keptOf(probes, current, shown.places).some(isStored)) continue

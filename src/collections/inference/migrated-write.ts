@@ -110,7 +110,7 @@ async function migratedWrite(
   // The value of a kept or renamed field does not come from the base.
   if (old.doubts && isGuarded(merging) && routes.some(one => one.copies.length === 0 || one.derived.length > 0)) {
     const derived = routes.flatMap(route => route.derived)
-    await assertConfirmed({ ...merging, before: before! }, derived, old.doubts)
+    await assertConfirmed({ ...merging, before: before!, document }, derived, old.doubts)
   }
   return document
 }

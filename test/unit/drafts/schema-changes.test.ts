@@ -250,6 +250,17 @@ test.each([{}, null])('D18 an update has its effect in a variant that its base l
   expect(await upgrade(other)).toMatchObject({ row: { kind: 'box', count: 2 }, refused: [] })
 })
 
+test('D18 a refused mutator puts no field in doubt that the update leaves behind', async () => {
+  const dot = z.object({ id: z.string(), kind: z.literal('dot') })
+  const withBox = (size: z.ZodType) => z.discriminatedUnion('kind', [dot, dot.extend({ kind: z.literal('box'), size })])
+  const migrate = ({ id, kind, size }: Row) => ({ id, kind, size: kind === 'box' ? `${size}` : size })
+  const releases = [rowsWith(withBox(z.number())), rowsWith(withBox(z.string()), { version: 2, migrate })] as const
+  const { db, rows, upgrade } = await deviceWith(releases, { kind: 'dot' })
+  db.mutate.set({ kind: 'box', size: 1 })
+  await rows.update('a', { kind: 'dot' } as Row).kept
+  expect(await upgrade()).toMatchObject({ row: { kind: 'dot' }, refused: [{ mutator: 'set' }] })
+})
+
 describe('D18 a field that a merge hides', () => {
   const migrate = ({ id, done, known }: Row) => ({ id, state: done ? 'done' : known ? 'begun' : 'new' })
   const merging = [rowsWith(declaring('done', 'known')), rowsWith(declaring('state'), { version: 2, migrate })] as const
