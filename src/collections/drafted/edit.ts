@@ -60,10 +60,15 @@ export function draftedEdit(
     ...plain,
     decide: (current, stored) => (current === undefined ? plain.decide(current) : decide(current, stored)),
   })
+  const isDeclared = (current: Fields, place: Place, field: string): boolean =>
+    !fieldsOf(definition).strips(place, field, merged(current, fields), 'every')
   if (from === version) {
     return over(edit, current => {
+      // The call may have drawn a default for another variant than the stored one.
+      const isOfVariant = (place: Place, field: string): boolean =>
+        isDeclared(current, place, field) || namesFor(names, merged(current, fields))(place)?.has(field) === true
       const filledEditOf = (given: Fields, run: Run): Edit => {
-        const filled = withFillings(names?.['filled'], current, given)
+        const filled = withFillings(names?.['filled'], current, given, isOfVariant)
         const ofCall = filled === given ? [] : filledIn(merged(current, filled), merged(current, given))
         return editOf(filled, run, defaults && { ...defaults, ofCall })
       }
@@ -95,8 +100,7 @@ export function draftedEdit(
       const author = namesFor(names, merged(former ?? known ?? current, fields))
       const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
       // Only a patched field is certain to be the same in both versions.
-      const isKept = (place: Place, field: string) =>
-        place.length > 0 && !fieldsOf(definition).strips(place, field, merged(current, fields), 'every')
+      const isKept = (place: Place, field: string) => place.length > 0 && isDeclared(current, place, field)
       const filled = withFillings(names?.['filled'], current, given, isKept)
       const isOutput = write === 'put' || !!known
       return (await loadOverMigration()).migratedWrite(

@@ -84,7 +84,7 @@ export function withFillings(
   filled: unknown,
   stored: Fields,
   change: Fields,
-  isWanted: (place: Place, name: string) => boolean = () => true,
+  isWanted: (place: Place, name: string) => boolean,
 ): Fields {
   if (!isArray(filled)) return change
   const textOf = (place: unknown) =>
