@@ -83,13 +83,22 @@ const kept = [
   [71975515, 0],
   [71977059, 99],
   [75100016, 75],
+  [80100002, 16],
+  [80110046, 14],
+  [80110103, 1],
+  [80110126, 89],
+  [80120008, 23],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {
   expect(await checkLaws(fc.sample(cases, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
 })
 
-test.each([[4, 23]])('the laws hold for a kept case over renames: seed %i, case %i', async (seed, at) => {
+test.each([
+  [4, 23],
+  [80100001, 6],
+  [80100085, 74],
+])('the laws hold for a kept case over renames: seed %i, case %i', async (seed, at) => {
   expect(await checkLaws(fc.sample(casesOverRenames, { seed, numRuns: casesPerSeed })[at]!, released)).not.toEqual([])
 })
 

@@ -18,6 +18,7 @@ const rightByLuck: readonly string[] = [
   'a mutator passes a field under its former name',
   'the mutator has created another id',
   'a migrated update has lost its variant',
+  'a refused draft may have set a merged field',
   // Both builds take the stored document as the base, until the migration has rewritten it.
   'a converted field may differ from its base',
 ] satisfies Doubt[]

@@ -46,7 +46,10 @@ export function changed(shape: ObjectShape, stored: Fields, change: Fields, run:
     else if ((isOperator(value) || isPatch) && setsValue(value)) refuse('an operator names an undeclared field')
     else if (shape.variants?.flat().some(one => one.name === name)) run.doubt('a field belongs to another variant')
   }
-  return parseObject(shape, next, run, change)
+  // A new variant may also add defaults to the objects that are stored already.
+  const generate: Changing['generate'] = (input, field, isOfChange) =>
+    run.generate(input, field, isOfChange || contains(stored, part => part === input))
+  return parseObject(shape, next, { ...run, generate }, change)
 }
 
 function valueFor(field: Field, stored: unknown, value: unknown, run: Changing): unknown {

@@ -62,6 +62,18 @@ function isHitBy(release: Release, draft: Pending, hasOtherBase: boolean): boole
 const removesRenamed = ({ kind, path }: Release, { call, isMutator }: Pending): boolean =>
   kind === 'rename' && !isMutator && 'change' in call && path in call.change && call.change[path] === undefined
 
+/** The base of the call then has a value for the other merged field, which was never stored. */
+function mayHaveSetPartner(
+  { field, partner }: Release,
+  refused: Pending,
+  { call, isMutator, screen }: Pending,
+): boolean {
+  if (partner === undefined || isMutator || !('change' in call)) return false
+  const others = [field, partner].filter(({ name }) => !(name in call.change))
+  if (others.length !== 1 || idOf(refused.call, refused.screen) !== idOf(call, screen)) return false
+  return refused.isMutator || !('change' in refused.call) || others[0]!.name in refused.call.change
+}
+
 export class Queue {
   private readonly journey: Journey
   /** The ids of documents whose creation was refused, or has taken another id. */
@@ -108,6 +120,8 @@ export class Queue {
       return new Refusal('the mutator has created another id', ['ABSENT'])
     const hasOtherBase = hasRival || this.hasDiverged
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
+    if (release && this.refused.some(one => mayHaveSetPartner(release, one, draft)))
+      doubts.push('a refused draft may have set a merged field')
     if (
       loss !== undefined ||
       this.namesUnstoredId(state, draft) ||
@@ -133,8 +147,12 @@ export class Queue {
     const runsLater = isMutator || (takes === 'no value' && contains(call, isOperator))
     const later = runsLater && takes ? ({ field: release!.field, takes } as const) : undefined
     const verdict = verdictOn(state, call, isMutator && regenerates ? new Defaults() : draft.defaults, later)
-    if (verdict instanceof Refusal)
+    if (verdict instanceof Refusal) {
+      // The database may meet this cause before the one that the model has met.
+      if (release && contains(call, part => isOperator(part) && part.$ === 'arrayRemove'))
+        doubts.push('a pending arrayRemove finds nothing')
       return doubts.length > 0 ? new Refusal(verdict.cause, [...verdict.codes, ...codesOf(doubts)]) : verdict
+    }
     if (verdict.absent.length > 0) {
       const shown = verdictOn(screen, call, draft.defaults)
       const wasShown = !(shown instanceof Refusal) && shown.absent.length < verdict.absent.length

@@ -40,6 +40,7 @@ export type Doubt =
   | 'a draft builds on one that has ended otherwise than shown'
   | 'the mutator has created another id'
   | 'a converted field may differ from its base'
+  | 'a refused draft may have set a merged field'
   | 'a renamed field is removed without a base'
   | 'a pending arrayRemove finds nothing'
   | 'a migrated update has lost its variant'
