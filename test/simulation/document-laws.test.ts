@@ -88,6 +88,7 @@ const kept = [
   [80110103, 1],
   [80110126, 89],
   [80120008, 23],
+  [80130017, 67],
 ]
 
 test.each(kept)('the laws hold for a kept case: seed %i, case %i', async (seed, at) => {

@@ -17,6 +17,7 @@ const rightByLuck: readonly string[] = [
   'a pending arrayRemove finds nothing',
   'a mutator passes a field under its former name',
   'the mutator has created another id',
+  'another user has taken the id of a refused insert',
   'a migrated update has lost its variant',
   'a refused draft may have set a merged field',
   // Both builds take the stored document as the base, until the migration has rewritten it.

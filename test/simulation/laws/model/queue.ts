@@ -113,6 +113,14 @@ export class Queue {
     return this.hasGenerated && contains(call, one => typeof one === 'string' && has(screen, one) && !has(state, one))
   }
 
+  /** The edit is meant for the user's own document, which was never stored (D24). */
+  private meetsForeignDocument({ documents }: State, { call, screen }: Pending): boolean {
+    const id = idOf(call, screen) as string
+    const isCreator = (one: Pending): boolean =>
+      one.call.method === 'insert' && one.call.document.id === id && !one.screen.documents.has(id)
+    return this.journey.hasRival && documents.has(id) && this.refused.some(isCreator)
+  }
+
   private verdictOn(state: State, draft: Pending): Verdict {
     const [{ release, isWatched, regenerates, hasRival }, { call, isMutator, screen }] = [this.journey, draft]
     const loss = isMutator || call.method === 'insert' ? undefined : this.lost.get(idOf(call, screen))
@@ -120,6 +128,8 @@ export class Queue {
       return new Refusal('the mutator has created another id', ['ABSENT'])
     const hasOtherBase = hasRival || this.hasDiverged
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
+    if (loss === 'refused' && this.meetsForeignDocument(state, draft))
+      doubts.push('another user has taken the id of a refused insert')
     if (release && this.refused.some(one => mayHaveSetPartner(release, one, draft)))
       doubts.push('a refused draft may have set a merged field')
     if (

@@ -39,6 +39,7 @@ export type Doubt =
   | 'a mutator passes a field under its former name'
   | 'a draft builds on one that has ended otherwise than shown'
   | 'the mutator has created another id'
+  | 'another user has taken the id of a refused insert'
   | 'a converted field may differ from its base'
   | 'a refused draft may have set a merged field'
   | 'a renamed field is removed without a base'
