@@ -59,7 +59,8 @@ export class ErrorJudge {
     const isOwn = creator?.device === edit.device && (edit.aim !== undefined || edit.text.startsWith('delete'))
     if (isOwn && code === 'COMMIT_UNKNOWN') yield* creator.excuses
     const isAtRisk = this.standing.mayBeLost(edit) || (isOwn && this.standing.mayBeLost(creator))
-    if (isAtRisk || (isOwn && this.waitsAgain(creator, edit))) yield 'restored draft'
+    // A restore makes the insert pending again, and then every kind of edit depends on it (D24).
+    if (isAtRisk || (creator?.device === edit.device && this.waitsAgain(creator, edit))) yield 'restored draft'
     if (isAtRisk && this.history.merging.size > 0) yield 'merged draft'
   }
 
