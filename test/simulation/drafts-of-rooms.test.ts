@@ -177,6 +177,15 @@ test.each([0, 16])('a new draft runs alone if the merge of no data ends %i ms af
   expect([await w.notesOf(w.phone), w.listed()]).toEqual(['c=new', ''])
 })
 
+test('a draft stays with the data that are coming back from a cancelled merge', async () => {
+  const w = await world('coming back')
+  await w.leaveAndEdit()
+  await w.dropAndAbort(4, 'merge')
+  w.phone.db.draft.notes.delete('b')
+  await w.join(w.second, 'discard-local', false)
+  expect(await w.notesOf(w.other)).toBe('a=other b=other')
+})
+
 const named = { room: 'named', secret: '0123456789abcdef0123456789abcdef', signaling: [via] }
 
 test('drafts on the emptied store return to a room that the join might also create', async () => {

@@ -72,8 +72,8 @@ function isSought(view: View): boolean {
 /** @param link The stored link, which names the room's moves. */
 export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): DraftRooms {
   const { stay } = view
-  // An emptied store has the data of no room, whatever its last join would have taken along.
-  const own = stay === undefined && isSought(view) ? undefined : roomOfData(passages, view)
+  // An emptied store has the data of no room, unless they are coming back from a staged copy.
+  const own = stay === undefined && isSought(view) && view.copy === undefined ? undefined : roomOfData(passages, view)
   const sought = stay === undefined ? own : roomHash(stay.room)
   const current = own !== undefined && own !== sought && showsFormerData(view) ? own : sought
   if (current === undefined) return { current, isSought: isSought(view), left: [] }
