@@ -87,8 +87,14 @@ describe('keys and values as text', () => {
   test('an impossible day with a zone and no time is refused west of Greenwich, too', () => {
     vi.stubEnv('TZ', 'America/Los_Angeles')
     onTestFinished(() => void vi.unstubAllEnvs())
-    const days = ['Feb 29 2026 UTC', 'Apr 31 2026 GMT', 'Apr 30 2026 GMT', 'Mar 1 2026 GMT+0530']
-    expect(days.map($date => parseValue(JSON.stringify({ $date })).ok)).toEqual([false, false, true, true])
+    const days = [
+      'Feb 29 2026 UTC',
+      'Apr 31 2026 GMT',
+      'Feb 30 2026 GMT +0100',
+      'Apr 30 2026 GMT',
+      'Mar 1 2026 GMT+0530',
+    ]
+    expect(days.map($date => parseValue(JSON.stringify({ $date })).ok)).toEqual([false, false, false, true, true])
   })
 
   test('arrays keep their named properties, and objects that look like that stay objects', () => {

@@ -273,7 +273,7 @@ function isMisread(text: string): boolean {
 }
 
 const timeAndZone = /T?\d\d?:[\d:.]+\s*([AP]M)?\s*(Z|UTC?|GMT|[ECMP][SD]T)?\s*([+-]\d[\d:]*)?/i
-const zoneAlone = /\b(Z|UTC?|GMT|[ECMP][SD]T)\b([+-]\d[\d:]*)?/i
+const zoneAlone = /\b(Z|UTC?|GMT|[ECMP][SD]T)\b\s*([+-]\d[\d:]*)?/i
 
 /** Missing in older platforms. */
 const { Float16Array } = globalThis as { readonly Float16Array?: Float32ArrayConstructor }
