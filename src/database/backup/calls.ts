@@ -32,10 +32,14 @@ export function exportFrom(
   const read = (given.consistency === undefined ? fallback?.optionsOf(named) : undefined) ?? named
   const signal = signalOf(given)
   // The state is that of the call, even if the rest has to be loaded first.
-  const taking = core.snapshot({ ...read, isWhole: true })
+  const take = (how: typeof read) =>
+    Promise.resolve(core.snapshot({ ...how, isWhole: true })).then(snapshot => ({ snapshot, read: how }))
+  // Each opening begins with an election. A backup waits for it: the device may be far behind.
+  const mayWait = read.consistency !== named.consistency && core.statusSnapshot().cluster.health === 'electing'
+  const taking = mayWait ? (async () => take(named))().catch(() => take(read)) : take(read)
   const open = async () => {
-    const [snapshot, { chunksOfExport }] = await Promise.all([taking, transfers.loadExport()])
-    return chunksOfExport({ core, whole, snapshot, read, format, signal })
+    const [taken, { chunksOfExport }] = await Promise.all([taking, transfers.loadExport()])
+    return chunksOfExport({ core, whole, ...taken, format, signal })
   }
   return streamOf(open()) as ExportStream
 }

@@ -51,8 +51,7 @@ async function prepare(scene: Scene) {
     yield* [...chunks, padding()]
   }
   const save = async (db: AppDatabase) => {
-    // Without a leader, a plain export of this app has the data of its device, which may be behind.
-    for await (const chunk of db.export({ format: 'jsonl', consistency: 'linearizable' })) chunks.push(chunk)
+    for await (const chunk of db.export({ format: 'jsonl' })) chunks.push(chunk)
     await db.put('before the import', 0)
     return true
   }
