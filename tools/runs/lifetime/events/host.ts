@@ -98,10 +98,14 @@ export const hostEvents = {
     expectFence(scene)
     // Right after a change of the key, the backup still needs the former one.
     const options = { keys: server.keys }
+    // The restore has succeeded by then. The write may fail like any other, as in a full room.
+    const onFailure = context.failure('call', 'the write of the second host')
     await server
-      .withSpare(server.bucket, db => db.put(['register', 'second host'], forMs).then(() => context.sleep(forMs)), {
-        options,
-      })
+      .withSpare(
+        server.bucket,
+        db => db.put(['register', 'second host'], forMs).then(() => context.sleep(forMs), onFailure),
+        { options },
+      )
       .catch(context.failure('restore', 'the second host'))
     // An idle host looks every 30 seconds, and a request may hang for a minute.
     await context.until(() => server.isFenced, 130_000)
