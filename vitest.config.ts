@@ -84,7 +84,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'node',
-          include: ['test/node/**/*.test.ts'],
+          include: ['test/{node,released}/**/*.test.ts'],
           globalSetup: 'test/node/bundles.ts',
           ...shared,
           // These tests wait for other processes more than they compute.

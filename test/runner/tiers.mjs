@@ -30,7 +30,7 @@ export const split = {
       full-disk full-room-drafts guest-attack guest-limits guest-memory held-states history-option host-backup*
       host-rebuild host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload
       import-documents import-order level log-* member-histories member-limits member-traffic members
-      new-collections open-cost operating operators pool-writers readers released-* routers/* rtc rtc-adoption
+      new-collections open-cost operating operators pool-writers readers released* routers/* rtc rtc-adoption
       rtc-conformance rtc-own-stack rule-limits rules-file runtimes serve-app-errors share signaling-attack
       storage-gone tcp threads vite witness-heap witness-server writers`,
   },
@@ -61,7 +61,7 @@ export const gated = {
   simulation: 'backup-damage lifetime-plans merge-staging *released share',
   node: `
     released-app released-board released-fields released-imports released-moves released-operators
-    released-peers released-shop released-switches released-uploads released-witness`,
+    released-peers released-shop released-switches released-uploads released-witness released released/*`,
   browser: 'released*',
   firefox: 'manual storage tabs',
   webkit: 'manual storage tabs',
