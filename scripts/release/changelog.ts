@@ -1,4 +1,4 @@
-/** Dates the open section of the changelog, and opens the next one. */
+/** Dates the changelog's section for a release. */
 
 export interface Dating {
   readonly version: string
@@ -15,10 +15,31 @@ const openHeading = (version: string): string => `## ${version} (unreleased)`
  */
 export function datedChangelog(present: string, released: string, { version, heading, next }: Dating): string {
   const { before, body, after } = openSection(present, version)
-  const dated = openSection(released, version).body
-  if (dated === '') throw new Error(`CHANGELOG.md has nothing under "${openHeading(version)}"; say what has changed`)
+  const dated = releasedEntries(released, version)
   const blocks = [before, openHeading(next), laterEntries(body, dated), `## ${heading}`, dated, after]
   return `${blocks.filter(block => block !== '').join('\n\n')}\n`
+}
+
+/**
+ * Adds the section of a patch that was made on another branch.
+ * @param patched The release that the patch follows. Its section comes next.
+ */
+export function withPatchSection(
+  present: string,
+  released: string,
+  { version, heading }: Omit<Dating, 'next'>,
+  patched: string,
+): string {
+  const sections = present.split(/^(?=## )/m)
+  const at = sections.findIndex(section => section.startsWith(`## ${patched} (`))
+  if (at < 0) throw new Error(`CHANGELOG.md has no section for ${patched}, which ${version} follows`)
+  return sections.toSpliced(at, 0, `## ${heading}\n\n${releasedEntries(released, version)}\n\n`).join('')
+}
+
+function releasedEntries(changelog: string, version: string): string {
+  const { body } = openSection(changelog, version)
+  if (body === '') throw new Error(`CHANGELOG.md has nothing under "${openHeading(version)}"; say what has changed`)
+  return body
 }
 
 function openSection(changelog: string, version: string): Record<'before' | 'body' | 'after', string> {

@@ -11,13 +11,16 @@ const description = `Makes a release of a commit:
   3. dates its section of CHANGELOG.md, and opens the next one
   4. sets the next version in the package, the examples and the manual
 
+For a patch of an earlier release, such as 1.2.1 while HEAD is 1.3.0, name the
+patch's branch. HEAD then gets its stores and its section, and keeps its version.
+
 It needs a clean work tree, and Chromium. After a failure, no file has changed.
 It commits, tags, pushes and publishes nothing.`
 
 const program = new Command('npm run release --')
   .description(description)
-  .argument('[commit]', 'HEAD or one of its ancestors', 'HEAD')
-  .option('--next <version>', 'the next version, such as 1.0.0 (default: the next minor version)')
+  .argument('[commit]', 'HEAD, one of its ancestors, or the branch of a patch', 'HEAD')
+  .option('--next <version>', 'the next version, such as 1.0.0 or 1.2.1 (default: the next minor version)')
   .showHelpAfterError('Add --help to see the usage.')
   .parse()
 

@@ -5,11 +5,11 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { datedChangelog } from './changelog.ts'
+import { datedChangelog, withPatchSection } from './changelog.ts'
 import { askGit, git } from './git.ts'
 import type { Recording } from './record.ts'
 import { typeChecksOf } from './type-checks.ts'
-import { nextVersion, releaseOf, versionEdits } from './versions.ts'
+import { isAbove, nextVersion, patchedRelease, releaseOf, versionEdits } from './versions.ts'
 
 export interface ReleaseOptions {
   readonly root: string
@@ -25,28 +25,22 @@ export async function release(options: ReleaseOptions): Promise<void> {
   const head = cleanHead(root)
   const hash = askGit(root, 'rev-parse', '--quiet', '--verify', '--end-of-options', `${commit}^{commit}`)?.trim()
   if (hash === undefined) throw new Error(`"${commit}" names no commit; find one with git log`)
-  if (askGit(root, 'merge-base', '--is-ancestor', hash, head) === undefined)
-    throw new Error(`${commit} is not an ancestor of HEAD; check out a branch that has it`)
 
-  const versionAt = (at: string): string => JSON.parse(git(root, 'show', `${at}:package.json`)).version
-  const version = versionAt(hash)
+  const version = versionAt(root, hash)
   const name = releaseOf(version)
-  const folder = `test/released/${name}`
+  const folder = folderOf(name)
   if (existsSync(join(root, folder)))
     throw new Error(`release ${name} is already recorded in ${folder}; name a commit with a later version`)
-  if (versionAt(head) !== version)
-    throw new Error(`${commit} has version ${version}, but HEAD has ${versionAt(head)}; name a commit of that version`)
+  const patched = patchedRelease(version)
+  if (patched !== undefined && !existsSync(join(root, folderOf(patched))))
+    throw new Error(`${version} would follow ${patched}, which is not recorded in ${folderOf(patched)}`)
 
-  const next = nextVersion(version, options.next)
-  const heading = `${name} (${date}, ${hash.slice(0, 8)})`
-  const changelogAt = (at: string): string => git(root, 'show', `${at}:CHANGELOG.md`)
-  const texts = new Map([
-    ...versionEdits(root, version, next),
-    ['CHANGELOG.md', datedChangelog(changelogAt(head), changelogAt(hash), { version, heading, next })],
-    [`test/released/types-${name}.ts`, typeChecksOf(name)],
-  ])
+  const released = { hash, version, heading: `${name} (${date}, ${hash.slice(0, 8)})` }
+  const isBackport = patched !== undefined && isAbove(versionAt(root, head), version)
+  const texts = isBackport ? backportEdits(options, released, patched) : mainLineEdits(options, released)
+  texts.set(`test/released/types-${name}.ts`, typeChecksOf(name))
 
-  report(`releasing ${heading}`)
+  report(`releasing ${released.heading}`)
   const scratch = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
   try {
     const target = join(scratch, name)
@@ -57,7 +51,39 @@ export async function release(options: ReleaseOptions): Promise<void> {
     rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
   }
   for (const path of [folder, ...texts.keys()]) report(`wrote ${path}`)
-  report(`Release ${name} is recorded, and the package is ${next}. Review the changes, and commit them.`)
+  const present = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version
+  report(`Release ${name} is recorded, and the package is ${present}. Review the changes, and commit them.`)
+}
+
+interface Released {
+  readonly hash: string
+  readonly version: string
+  readonly heading: string
+}
+
+const folderOf = (name: string): string => `test/released/${name}`
+const versionAt = (root: string, at: string): string => JSON.parse(git(root, 'show', `${at}:package.json`)).version
+const changelogAt = (root: string, at: string): string => git(root, 'show', `${at}:CHANGELOG.md`)
+
+/** HEAD has the released version, and goes on to the next one. */
+function mainLineEdits({ root, commit, next: given }: ReleaseOptions, released: Released): Map<string, string> {
+  const { hash, version } = released
+  if (askGit(root, 'merge-base', '--is-ancestor', hash, 'HEAD') === undefined)
+    throw new Error(`${commit} is not an ancestor of HEAD; check out a branch that has it`)
+  const present = versionAt(root, 'HEAD')
+  if (present !== version)
+    throw new Error(`${commit} has version ${version}, but HEAD has ${present}; name a commit of that version`)
+  const next = nextVersion(version, given)
+  const changelog = datedChangelog(changelogAt(root, 'HEAD'), changelogAt(root, hash), { ...released, next })
+  return versionEdits(root, version, next).set('CHANGELOG.md', changelog)
+}
+
+/** A patch of an earlier release comes from its own branch, so HEAD keeps its version. */
+function backportEdits({ root, next }: ReleaseOptions, released: Released, patched: string): Map<string, string> {
+  if (next !== undefined)
+    throw new Error(`HEAD keeps its version after the patch ${released.version}; leave --next out`)
+  const changelog = withPatchSection(changelogAt(root, 'HEAD'), changelogAt(root, released.hash), released, patched)
+  return new Map([['CHANGELOG.md', changelog]])
 }
 
 function cleanHead(root: string): string {

@@ -3,19 +3,30 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { askGit } from './git.ts'
 
-function partsOf(version: string): [major: number, minor: number] {
-  const match = /^(0|[1-9]\d*)\.(0|[1-9]\d*)\.0$/.exec(version)
+type Parts = [major: number, minor: number, patch: number]
+
+function partsOf(version: string): Parts {
+  const match = /^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)$/.exec(version)
   if (match === null) throw new Error(`the version of a release must have the form 1.2.0, not "${version}"`)
-  return [Number(match[1]), Number(match[2])]
+  return match.slice(1).map(Number) as Parts
 }
 
-export const releaseOf = (version: string): string => partsOf(version).join('.')
+/** 1.2 for the version 1.2.0, and 1.2.1 for its first patch. */
+export const releaseOf = (version: string): string => partsOf(version).join('.').replace(/\.0$/, '')
+
+/** The release that a patch version follows. Undefined for another version. */
+export function patchedRelease(version: string): string | undefined {
+  const [major, minor, patch] = partsOf(version)
+  return patch === 0 ? undefined : releaseOf(`${major}.${minor}.${patch - 1}`)
+}
+
+export const isAbove = (version: string, other: string): boolean =>
+  version.localeCompare(other, 'en', { numeric: true }) > 0
 
 export function nextVersion(version: string, given: string | undefined): string {
   const [major, minor] = partsOf(version)
   if (given === undefined) return `${major}.${minor + 1}.0`
-  const [nextMajor, nextMinor] = partsOf(given)
-  if ((nextMajor - major || nextMinor - minor) <= 0) throw new Error(`--next must be above ${version}, not ${given}`)
+  if (!isAbove(partsOf(given).join('.'), version)) throw new Error(`--next must be above ${version}, not ${given}`)
   return given
 }
 

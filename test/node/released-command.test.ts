@@ -81,12 +81,54 @@ test('entries from after the released commit go to the next section', async () =
   )
 })
 
+const hole = '### Security\n\n- A hole is closed.\n'
+
+/** Commits a fix for 7.8 on the branch `fix`, and returns to the main line. */
+function patchOf78(version = '7.8.1'): string {
+  git(root, 'checkout', '--quiet', '-B', 'fix')
+  const hash = commit({
+    'package.json': JSON.stringify({ version }),
+    'CHANGELOG.md': `# Changelog\n\n## ${version} (unreleased)\n\n${hole}\n${older}`,
+  })
+  git(root, 'checkout', '--quiet', '-')
+  return hash
+}
+
+test('a patch of an earlier release comes from its branch, and HEAD keeps its version', async () => {
+  const sections = []
+  for (const version of ['7.8.1', '7.8.2']) {
+    const hash = patchOf78(version)
+    await run({ commit: 'fix' })
+    expect(read(`test/released/${version}/node.br`)).toBe(hash)
+    expect(read(`test/released/types-${version}.ts`)).toContain(`from './${version}/node.d.ts'`)
+    sections.unshift(`## ${version} (2031-02-03, ${hash.slice(0, 8)})\n\n${hole}`)
+    commit({})
+  }
+  expect(read('CHANGELOG.md')).toBe(changelog([entries, ...sections].join('\n')))
+  expect(JSON.parse(read('package.json'))).toEqual({ version: '7.9.0' })
+  expect(read('docs/a guide.txt')).toBe(guide('7.9.0'))
+})
+
+test('the next version may be a patch, and the next minor version follows that', async () => {
+  await run({ next: '7.9.1' })
+  expect(read('docs/a guide.txt')).toBe(guide('7.9.1'))
+  const hash = commit({ 'CHANGELOG.md': read('CHANGELOG.md').replace('(unreleased)\n', `$&\n${hole}`) })
+  await run()
+  expect(read('test/released/7.9.1/node.br')).toBe(hash)
+  expect(read('CHANGELOG.md')).toBe(
+    `# Changelog\n\n## 7.10.0 (unreleased)\n\n## 7.9.1 (2031-02-03, ${hash.slice(0, 8)})\n\n${hole}\n${dated()}`,
+  )
+  expect(JSON.parse(read('package-lock.json'))).toEqual(lock('7.10.0'))
+})
+
 test.each<[string, Partial<ReleaseOptions>, (() => unknown)?]>([
   ['the work tree has changes', {}, () => write(join(root, 'new.txt'), '')],
   ['"typo" names no commit', { commit: 'typo' }],
   ['not an ancestor', { commit: 'ORIG_HEAD' }, () => [commit({ a: '' }), git(root, 'reset', '--hard', first)]],
   ['7.9 is already recorded', {}, () => commit({ 'test/released/7.9/node.br': '' })],
   ['but HEAD has 8.0.0', { commit: 'HEAD~' }, () => commit({ 'package.json': '{ "version": "8.0.0" }' })],
+  ['would follow 7.8.1, which is not recorded', { commit: 'fix' }, () => patchOf78('7.8.2')],
+  ['leave --next out', { commit: 'fix', next: '8.0.0' }, patchOf78],
   ['must be above 7.9.0', { next: '7.9.0' }],
   ['must have the form 1.2.0', { next: '8' }],
   ['must be "## 7.9.0 (unreleased)"', {}, () => commit({ 'CHANGELOG.md': `# Changelog\n\n${older}` })],
