@@ -28,6 +28,19 @@ beforeEach(() => {
 
 afterEach(() => folder.remove())
 
+/**
+ * How many faults strike in one script depends on how the machine batches its writes. So this
+ * yields the seeds of further scripts, each with an empty directory, until `isEnough` holds.
+ */
+function* scriptsUntil(seed: number, isEnough: () => boolean): Generator<number> {
+  const seeds = seededRandom(`scripts ${seed}`)
+  for (let scripts = 0; !isEnough(); scripts++) {
+    expect(scripts, 'scripts that were run without enough faults').toBeLessThan(50)
+    dir = folder.in(`db-${scripts}`)
+    yield scripts === 0 ? seed : seeds.below(2 ** 30)
+  }
+}
+
 describe('kill -9', () => {
   let built: Bundle
 
@@ -40,30 +53,29 @@ describe('kill -9', () => {
       `repeated crashes, seed ${seed}: no acknowledged write is lost, no batch is partial, no damage`,
       async () => {
         const count = isDeep ? 3000 : 500
-        const script = makeScript(seed, count)
         const random = seededRandom(`kill ${seed}`)
-        let writes = 0
         let kills = 0
         let checkpoints = 0
-        while (writes < count) {
-          const args = [dir, seed, count, writes, cacheBytes, checkpointBytes].map(String)
-          const child = new Watched(built.childScript, args)
-          const until = writes + random.between(1, 150)
-          await child.line(line => (line === 'done' || Number(line) >= until ? true : undefined), `write ${until}`)
-          // At a random moment of its work.
-          await new Promise(resolve => setTimeout(resolve, random.below(10)))
-          child.process.kill('SIGKILL')
-          await child.ended()
-          kills++
-          const told = child.lines.filter(line => /^\d+$/.test(line)).map(Number)
-          await checkStore(dir)
-          const db = await openLocal(dir, { cacheBytes, checkpointBytes })
-          writes = writesIn(script, await stateIn(db), Math.max(writes, ...told), count)
-          checkpoints = db.status().storage.checkpoints
-          await db.close()
+        for (const ofScript of scriptsUntil(seed, () => kills > 3 && checkpoints > 5)) {
+          const script = makeScript(ofScript, count)
+          for (let writes = 0; writes < count; ) {
+            const args = [dir, ofScript, count, writes, cacheBytes, checkpointBytes].map(String)
+            const child = new Watched(built.childScript, args)
+            const until = writes + random.between(1, 150)
+            await child.line(line => (line === 'done' || Number(line) >= until ? true : undefined), `write ${until}`)
+            // At a random moment of its work.
+            await new Promise(resolve => setTimeout(resolve, random.below(10)))
+            child.process.kill('SIGKILL')
+            await child.ended()
+            if (!child.lines.includes('done')) kills++
+            const told = child.lines.filter(line => /^\d+$/.test(line)).map(Number)
+            await checkStore(dir)
+            const db = await openLocal(dir, { cacheBytes, checkpointBytes })
+            writes = writesIn(script, await stateIn(db), Math.max(writes, ...told), count)
+            if (writes === count) checkpoints += db.status().storage.checkpoints
+            await db.close()
+          }
         }
-        expect(kills).toBeGreaterThan(3)
-        expect(checkpoints).toBeGreaterThan(5)
       },
       timeoutMs,
     )
@@ -88,6 +100,12 @@ class Lives {
 
   get over(): boolean {
     return this.acknowledged === this.script.writes.length
+  }
+
+  /** @throws If the store lacks an acknowledged write, or has a part of one. */
+  async writesStored(): Promise<number> {
+    await using db = await openLocal(dir, { cacheBytes })
+    return writesIn(this.script, await stateIn(db), this.acknowledged, this.submitted)
   }
 
   /** The code of the error that ended the session; undefined if the script is complete. */
@@ -133,18 +151,17 @@ describe('a file system that loses what was not synced', () => {
     test(
       `repeated crashes, seed ${seed}: no acknowledged write is lost, no batch is partial, no damage`,
       async () => {
-        const lives = new Lives(seed, isDeep ? 3000 : 300)
         let crashes = 0
-        while (!lives.over) {
-          const code = await lives.live('powerLoss', 100)
-          if (code !== undefined) expect(['STORAGE_LOST', 'CLOSED']).toContain(code)
-          crashes++
-          if (lives.acknowledged > 0) await checkStore(dir)
+        for (const ofScript of scriptsUntil(seed, () => crashes > 5)) {
+          const lives = new Lives(ofScript, isDeep ? 3000 : 300)
+          while (!lives.over) {
+            const code = await lives.live('powerLoss', 100)
+            if (code !== undefined) expect(['STORAGE_LOST', 'CLOSED']).toContain(code)
+            crashes++
+            if (lives.acknowledged > 0) await checkStore(dir)
+          }
+          expect(await lives.writesStored()).toBe(lives.acknowledged)
         }
-        expect(crashes).toBeGreaterThan(5)
-        const db = await openLocal(dir, { cacheBytes })
-        expect(writesIn(lives.script, await stateIn(db), lives.acknowledged, lives.submitted)).toBe(lives.acknowledged)
-        await db.close()
       },
       timeoutMs,
     )
@@ -152,22 +169,22 @@ describe('a file system that loses what was not synced', () => {
     test(
       `pitfall 17: a full disk, seed ${seed}: QUOTA, and no acknowledged write is lost`,
       async () => {
-        const lives = new Lives(seed, isDeep ? 3000 : 300)
         let full = 0
-        // The log file grows by whole segments and the page file by extents, so most operations
-        // need no space.
-        for (let i = 0; i < 60 && !lives.over; i++) {
-          const code = await lives.live('full', 60)
-          if (code !== undefined) {
-            full++
-            expect(code).toBe('QUOTA')
+        let stored = 0
+        for (const ofScript of scriptsUntil(seed, () => full > 0 && stored > 0)) {
+          const lives = new Lives(ofScript, isDeep ? 3000 : 300)
+          // The log file grows by whole segments and the page file by extents, so most operations
+          // need no space.
+          for (let i = 0; i < 60 && !lives.over; i++) {
+            const code = await lives.live('full', 60)
+            if (code !== undefined) {
+              full++
+              expect(code).toBe('QUOTA')
+            }
+            if (lives.acknowledged > 0) await checkStore(dir)
           }
-          if (lives.acknowledged > 0) await checkStore(dir)
+          stored += await lives.writesStored()
         }
-        expect(full).toBeGreaterThan(0)
-        const db = await openLocal(dir, { cacheBytes })
-        expect(writesIn(lives.script, await stateIn(db), lives.acknowledged, lives.submitted)).toBeGreaterThan(0)
-        await db.close()
       },
       timeoutMs,
     )
@@ -217,17 +234,18 @@ describe('pitfall 18: after a failed sync, the system treats cached pages as wri
     test(
       `repeated crashes, seed ${seed}: no acknowledged write is lost, no batch is partial, no damage`,
       async () => {
-        const lives = new Lives(seed, isDeep ? 3000 : 150)
         let failures = 0
-        while (!lives.over) {
-          const code = await lives.live('syncFailure', 60)
-          if (code !== undefined) {
-            failures++
-            expect(code).toBe('STORAGE_LOST')
+        for (const ofScript of scriptsUntil(seed, () => failures > 3)) {
+          const lives = new Lives(ofScript, isDeep ? 3000 : 150)
+          while (!lives.over) {
+            const code = await lives.live('syncFailure', 60)
+            if (code !== undefined) {
+              failures++
+              expect(code).toBe('STORAGE_LOST')
+            }
+            if (lives.acknowledged > 0) await checkStore(dir)
           }
-          if (lives.acknowledged > 0) await checkStore(dir)
         }
-        expect(failures).toBeGreaterThan(3)
       },
       timeoutMs,
     )
