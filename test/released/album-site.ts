@@ -10,7 +10,7 @@ import type { Build } from './app.ts'
 import { Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-site.ts'
 import type { HostBuild } from './builds.ts'
 
-export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators'
+export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators' | 'passages'
 
 type AlbumBuild = Build & HostBuild & WitnessBuild & Operators
 
@@ -28,19 +28,20 @@ export class AlbumSite extends Site {
     return this.line(await this.witness(this.build, name, 0), this.port)
   }
 
-  async startHost(): Promise<TcpProxy> {
+  async startHost(rules = albumRules): Promise<TcpProxy> {
     const listener = await this.listen()
-    const host = await this.host(this.build, 'host', { rules: albumRules }, listener)
+    const host = await this.host(this.build, 'host', { rules }, listener)
     if ((await host.rooms.list()).length === 0) await host.rooms.create('home')
     return this.line(listener, this.port)
   }
 
-  openPeer(name: string): Promise<Album> {
-    return this.peer<Album>(this.build, name, { ...album, jobs: undefined, actions: undefined })
+  /** @typeParam App For `app` with other collections and mutators. */
+  openPeer<App = Album>(name: string, app: object = album): Promise<NoInfer<App>> {
+    return this.peer<App>(this.build, name, { ...app, jobs: undefined, actions: undefined })
   }
 
-  openUser(name: string): Promise<Album> {
-    return this.user<Album>(this.build, name, { url: `http://127.0.0.1:${this.port}/db` }, album)
+  openUser<App = Album>(name: string, app: object = album): Promise<NoInfer<App>> {
+    return this.user<App>(this.build, name, { url: `http://127.0.0.1:${this.port}/db` }, app)
   }
 
   /** Opens a new device, and shares the notes from there. */

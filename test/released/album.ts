@@ -33,6 +33,31 @@ export const albumRules: node.Rules = {
   write: { notes: { collection: 'notes', allow: () => true } },
 }
 
+const captionedNotes = {
+  notes: collection({
+    schema: schema.extend({ caption: z.string().optional() }),
+    key: 'id',
+    indexes: { likes: ['likes'] },
+  }),
+}
+
+/** Its mutator is the same in both builds of the app, but only the later one has the field. */
+const mutators = {
+  async caption(tx: node.Transaction<typeof captionedNotes>, [id, caption]: [string, string]) {
+    await tx.collections.notes.update(id, { caption })
+  },
+}
+
+/** For release 0.6, the app has gained an optional field, at the same `version`. */
+export const captioned = { collections: captionedNotes, mutators }
+
+export const uncaptioned = { collections, mutators }
+
+export type Captioned = node.Database<typeof captionedNotes, { caption: [string, string] }>
+
+export const rulesOf = ({ collections, mutators }: typeof captioned | typeof uncaptioned): node.Rules =>
+  ({ ...albumRules, collections, calls: mutators }) as node.Rules
+
 export const noteOf = (id: string): Note => ({ id, likes: 1, tags: ['new', 'sun'], place: { name: id, visits: 1 } })
 
 /** Above the size from which a write travels in parts. */

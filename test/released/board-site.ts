@@ -32,6 +32,7 @@ export const storedPorts = {
   uploads: 21_306,
   imports: 21_307,
   operators: 21_308,
+  passages: 21_309,
 }
 
 export interface Listener {

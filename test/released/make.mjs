@@ -21,6 +21,7 @@
  *   uploads.br     its unfinished uploads (`make-uploads.ts`)
  *   imports.br     its unfinished imports (`make-imports.ts`)
  *   operators.br   its waiting drafts with operators (`make-operators.ts`)
+ *   passages.br    its drafts with authors, and its devices between two rooms (`make-passages.ts`)
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers
  *   *.d.ts         the types of the package
@@ -77,6 +78,7 @@ async function makeAll() {
     uploads: async folder => writeAlbum('uploads', (await import('./make-uploads.ts')).makeUploads, folder),
     imports: async folder => writeAlbum('imports', (await import('./make-imports.ts')).makeImports, folder),
     operators: async folder => writeAlbum('operators', (await import('./make-operators.ts')).makeOperators, folder),
+    passages: async folder => writeAlbum('passages', (await import('./make-passages.ts')).makePassages, folder),
     'indexeddb-tabs': writeTabs,
     package: writeCode,
   }

@@ -61,7 +61,7 @@ export const gated = {
   simulation: 'backup-damage lifetime-plans merge-staging *released share',
   node: `
     released-app released-board released-fields released-imports released-moves released-operators
-    released-peers released-shop released-switches released-uploads released-witness released released/*`,
+    released-passages released-peers released-shop released-switches released-uploads released-witness released released/*`,
   browser: 'released*',
   firefox: 'manual storage tabs',
   webkit: 'manual storage tabs',
