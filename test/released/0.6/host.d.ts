@@ -1,0 +1,3175 @@
+/// <reference lib="esnext.disposable" />
+import { StandardSchemaV1 } from '@standard-schema/spec';
+import http from 'node:http';
+import { Duplex } from 'node:stream';
+
+/**
+ * The one error type that users see. It is recognised by a brand, not by `instanceof`, which fails
+ * across a worker boundary and between two copies of the package in one program.
+ */
+
+declare const errorCodes: readonly ['CONFLICT', 'DEADLOCK', 'NO_QUORUM', 'COMMIT_UNKNOWN', 'TIMEOUT', 'ABORTED', 'READ_ONLY', 'SNAPSHOT_TOO_OLD', 'QUOTA', 'STORAGE_LOST', 'CORRUPT', 'LOCKED', 'VALIDATION', 'UNIQUE', 'EXISTS', 'ABSENT', 'TOO_LARGE', 'INVALID_KEY', 'INVALID_VALUE', 'NOT_MEMBER', 'ROOM_CONFLICT', 'UNAUTHORIZED', 'VERSION_MISMATCH', 'REFERENCED', 'REFUSED', 'FORBIDDEN', 'CLOSED', 'BOUND'];
+type ErrorCode = (typeof errorCodes)[number];
+/** What is wrong with a part of a document, in the form that Standard Schema gives it. */
+interface Issue {
+    readonly message: string;
+    /** Names of fields and positions in arrays, from the outside in. Empty: the whole document. */
+    readonly path: readonly (string | number)[];
+}
+interface ErrorDetails {
+    /** Can the same call succeed if it is made again unchanged? Default: by the code. */
+    readonly retryable?: boolean;
+    /** Can the write have been committed nevertheless? Default: only for COMMIT_UNKNOWN. */
+    readonly maybeCommitted?: boolean;
+    readonly cause?: unknown;
+    readonly issues?: readonly Issue[] | undefined;
+}
+/**
+ * Every failure that a user can meet: a `code`, what is known of its effect, and a message that
+ * says what to do next.
+ */
+declare class HarmonyError extends Error {
+    readonly name = "HarmonyError";
+    readonly code: ErrorCode;
+    /** Whether the same call can succeed if you retry it unchanged. */
+    readonly retryable: boolean;
+    /** Whether the write may have been committed despite the error. */
+    readonly maybeCommitted: boolean;
+    /** For documents of collections: which fields are wrong, taken or missing. Otherwise empty. */
+    readonly issues: readonly Issue[];
+    /**
+     * Why the app has refused this, in its own words: the text that a rule has returned, or a call
+     * has thrown. For a draft, it is `Draft.reason`. Show `error.reason ?? error.message`.
+     */
+    readonly reason?: string;
+    constructor(code: ErrorCode, message: string, details?: ErrorDetails);
+    /** Returns the error as plain data, so that `JSON.stringify` includes the message. */
+    toJSON(): object;
+}
+
+/** The public types of a host's core: rooms, their limits, and those of the host. */
+
+/** `Infinity` lifts a limit. */
+interface RoomLimits {
+    /**
+     * Of keys and values. A write that would add data beyond it fails with `QUOTA`. Deletes go on.
+     * Default: 1 GiB.
+     */
+    readonly bytes: number;
+    /** Connections to one host at a time. Default: 10,000. */
+    readonly links: number;
+    /** Commits on one host, with a burst of one second. Default: no limit. */
+    readonly writesPerSecond: number;
+    /** Jobs and actions that wait or have failed. Default: 100,000. */
+    readonly timers: number;
+}
+interface HostLimits {
+    /** Rooms that exist. Default: 100,000. */
+    readonly roomsMax: number;
+    /** Rooms that are open on this host at a time. Default: 1,000. */
+    readonly awakeMax: number;
+    /** For the caches of all rooms together. Default: an eighth of the machine's memory. */
+    readonly memoryBytes: number;
+    /** Existing rooms that one user has created under the rule `create`. Default: 100. */
+    readonly creationsPerUser: number;
+}
+type Labels = Readonly<Record<string, string>>;
+interface RoomInfo {
+    readonly name: string;
+    /** Random. A name that is used again gets a new one. */
+    readonly id: string;
+    readonly state: 'creating' | 'ready' | 'deleting';
+    /** The room's own limits over the host's `roomLimits`. */
+    readonly limits: RoomLimits;
+    readonly labels: Labels;
+    /** Milliseconds since 1970. */
+    readonly createdMs: number;
+    /** The id of the user who has created it under the rule `create`. */
+    readonly creator: string | undefined;
+    /** No job and no action runs. So begins a room that was restored from a backup. */
+    readonly timersPaused: boolean;
+    /** On this host. */
+    readonly isAwake: boolean;
+}
+/** A user as the rules see it: `who.id`, such as `app:bob`, or that id with `who.claims`. */
+type User = string | {
+    readonly id: string;
+    readonly claims?: Readonly<Record<string, unknown>> | undefined;
+};
+interface CreateRoomOptions {
+    readonly limits?: Partial<RoomLimits> | undefined;
+    readonly labels?: Labels | undefined;
+    /** The user that `setUp` gets. Default: one with the id `member`. */
+    readonly who?: {
+        readonly id: string;
+        readonly claims?: Readonly<Record<string, unknown>>;
+    } | undefined;
+}
+/** What is not named stays as it is. `null` removes a label, or gives a limit its default. */
+interface RoomChanges {
+    readonly limits?: {
+        readonly [Name in keyof RoomLimits]?: number | null;
+    } | undefined;
+    readonly labels?: Readonly<Record<string, string | null>> | undefined;
+    readonly timersPaused?: boolean | undefined;
+}
+interface ListRoomsOptions {
+    /** Only names that begin with it. */
+    readonly prefix?: string | undefined;
+    /** Only names after it: the last one of the previous page. */
+    readonly after?: string | undefined;
+    readonly limit?: number | undefined;
+}
+/** `await` gives all rooms in an array. `for await` reads them page by page. */
+interface RoomList extends Promise<RoomInfo[]>, AsyncIterable<RoomInfo> {
+}
+/** Also milliseconds since 1970, or a text with its zone, like `2026-03-01T14:30:00Z`. */
+type Moment = Date | number | string;
+interface RestoreRoomOptions {
+    /** Default: the latest moment. */
+    readonly at?: Moment | undefined;
+    /** The name of the new room. Default: that of the old one. */
+    readonly as?: string | undefined;
+    /**
+     * If a room has that name, the new one takes its place once it is complete, and that room is
+     * deleted. Default: EXISTS.
+     */
+    readonly replace?: boolean | undefined;
+}
+interface RestoredRoom extends RoomInfo {
+    /** The time of the state that it has: `at`, or earlier if nothing changed in between. */
+    readonly restoredToMs: number;
+}
+/** For a whole cell. */
+interface RestoreOptions {
+    /** Default: the latest moment. */
+    readonly at?: Moment | undefined;
+    /**
+     * A room whose backup has a gap comes back as it was before the gap, and one without a backup is
+     * left out. `onError` gets each. Default: the restore fails.
+     */
+    readonly partial?: boolean | undefined;
+    /** No restored room runs jobs or actions until `rooms.update` resumes them, as for a drill. */
+    readonly timersPaused?: boolean | undefined;
+}
+interface BackupStats {
+    /** How long the oldest commit has waited that this host has to upload. 0 if there is none. */
+    readonly lagSeconds: number;
+    /**
+     * Rooms with such a commit, or with a backup that was found damaged. The registry counts as one.
+     */
+    readonly unsentRooms: number;
+    /**
+     * Another host has taken the backup over, or this host's directory is older than the backup. It
+     * saves nothing until `takeOverBackup`, and `unsentRooms` is at least 1.
+     */
+    readonly fenced: boolean;
+    /** Uploaded. */
+    readonly objects: number;
+    readonly bytes: number;
+    /** Uploads that have failed. */
+    readonly failures: number;
+}
+interface VerifyProgress {
+    /** Rooms that have been compared, of `total`. */
+    readonly done: number;
+    readonly total: number;
+    /** Rows read from the backup. This number also grows during a large room. */
+    readonly rows: number;
+}
+interface VerifyBackupOptions {
+    /** Names of rooms. Default: all. The registry is always verified. */
+    readonly rooms?: readonly string[] | undefined;
+    /** Reports how many rooms and rows have been compared. */
+    readonly onProgress?: ((progress: VerifyProgress) => void) | undefined;
+}
+interface VerifiedBackup {
+    /** The number of rooms, including those with a problem. */
+    readonly rooms: number;
+    /** Empty if a restore gives the running state. A problem without a room concerns all. */
+    readonly problems: readonly {
+        readonly room: string | undefined;
+        readonly code: ErrorCode;
+        readonly message: string;
+    }[];
+}
+/** The rooms (shared databases) of a host: `host.rooms`. */
+interface Rooms {
+    /**
+     * Creates a room and runs `setUp`.
+     * @throws EXISTS, QUOTA (`roomsMax`), VALIDATION, and what `setUp` throws.
+     */
+    create(name: string, options?: CreateRoomOptions): Promise<RoomInfo>;
+    /**
+     * Returns the limits, labels and state of a room without opening it. You get `undefined` if there
+     * is none of this name.
+     */
+    get(name: string): Promise<RoomInfo | undefined>;
+    /**
+     * Lists the rooms, sorted by name, without opening them. `await` gives you an array, and
+     * `for await` reads page by page.
+     */
+    list(options?: ListRoomsOptions): RoomList;
+    /**
+     * Changes the limits or labels of a room, or pauses its timers. It takes effect immediately, also
+     * in a room that is open.
+     * @throws ABSENT, VALIDATION
+     */
+    update(name: string, changes: RoomChanges): Promise<RoomInfo>;
+    /**
+     * Deletes a room: ends its connections and removes its files. Resolves with whether it existed.
+     * @throws TIMEOUT, UNAUTHORIZED or LOCKED if its newest commits do not reach the backup.
+     */
+    delete(name: string): Promise<boolean>;
+    /**
+     * Restores a room from its backup as a new room, also if it was deleted. Its timers are paused.
+     * @throws ABSENT (no backup of that moment), EXISTS, CORRUPT (a gap: the message has the last
+     *   moment that can be restored), UNAUTHORIZED, TIMEOUT (the bucket), VALIDATION.
+     */
+    restore(name: string, options?: RestoreRoomOptions): Promise<RestoredRoom>;
+}
+/** Numbers of a host in a cell of three. */
+interface CellStats {
+    /** Other hosts to which this one is connected: 2, if all is well. */
+    readonly hostsLinked: number;
+    /** Rooms that this host has yet to get, or to catch up in. */
+    readonly roomsBehind: number;
+    /** Awake rooms of which this host is the leader. */
+    readonly roomsLed: number;
+}
+/** Numbers of this host. Counts begin at its start. */
+interface HostStats {
+    /**
+     * What `/ready` says: it has the registry and disk space, has caught up with the other hosts, and
+     * no room has newer rules.
+     */
+    readonly ready: boolean;
+    /** Undefined for a host that is alone. */
+    readonly cell: CellStats | undefined;
+    readonly rooms: number;
+    readonly awake: number;
+    /** Connections to all rooms. */
+    readonly links: number;
+    /** Sleeping rooms whose time to wake has come. */
+    readonly overdue: number;
+    readonly wakes: number;
+    readonly wakeFailures: number;
+    /** How often this host has found a store damaged or lost. */
+    readonly corruptions: number;
+    readonly sleeps: number;
+    /** Sleeps that `awakeMax` has caused. */
+    readonly evictions: number;
+    readonly creations: number;
+    readonly deletions: number;
+    /**
+     * Jobs that have taken effect, actions that have returned, failed tries after which another one
+     * follows, and timers that were given up.
+     */
+    readonly timers: Readonly<Record<'jobs' | 'actions' | 'retries' | 'failed', number>>;
+    /** Undefined without a backup. */
+    readonly backup: BackupStats | undefined;
+    /** By the name of the limit. */
+    readonly refusals: Readonly<Record<string, number>>;
+}
+
+/**
+ * Where `/metrics` answers. The main port of a server with guests is public, so the metrics get a
+ * port of their own, or a token. With both, they are on that port alone, and it needs the token.
+ */
+
+interface MetricsOptions {
+    /** Serves `/metrics` on a port of its own. 0 takes any free port. */
+    readonly port?: number | undefined;
+    /** The address of that port. Default: '127.0.0.1'. */
+    readonly host?: string | undefined;
+    /** Requests need `Authorization: Bearer` with this token. */
+    readonly token?: string | undefined;
+}
+
+/**
+ * Options and results that calls of keys and of collections have in common. Exported through
+ * `types.ts`.
+ */
+/**
+ * How recent a read must be:
+ * - `linearizable` (default): sees every write that was acknowledged anywhere before the call.
+ * - `bounded`: at most `maxStalenessMs` old.
+ * - `local`: the data on this peer, possibly stale. Works without a connection. It sees the writes
+ *   of this handle, and never an older state than it has seen before. `session` is the same.
+ */
+type Consistency = 'linearizable' | 'bounded' | 'session' | 'local';
+/** The part of `AbortSignal` that is used. Any `AbortSignal` fits. */
+interface AbortSignalLike {
+    readonly aborted: boolean;
+    readonly reason?: unknown;
+    /** Registers a listener for the abort. */
+    addEventListener(type: 'abort', listener: () => void): void;
+    /** Removes that listener. */
+    removeEventListener(type: 'abort', listener: () => void): void;
+}
+/** The options that every read takes. */
+interface ReadOptions {
+    /** How recent the data must be. */
+    consistency?: Consistency | undefined;
+    /** How old the data may be with `consistency: 'bounded'`, in milliseconds. Default: 10,000. */
+    maxStalenessMs?: number | undefined;
+    /** An `AbortSignal` that cancels the call. */
+    signal?: AbortSignalLike | undefined;
+    /** How long the call may take, in milliseconds. Default: 10,000. */
+    timeoutMs?: number | undefined;
+}
+/** The options of a write. */
+interface WriteOptions {
+    /**
+     * Writes only if the key still has this version, or, with `null`, only if the key is absent.
+     * Otherwise the write fails with `CONFLICT`. `undefined` is no condition: after a `getEntry`,
+     * pass `entry?.version ?? null`.
+     */
+    ifVersion?: string | null | undefined;
+    /**
+     * Makes a write safe to repeat when its outcome is unknown. Writes with the same idempotency key
+     * take effect once, even after restarts and from other peers; repeats get the first result, even
+     * if they write something else. 1 to 256 characters. The newest 65,536 committed keys are
+     * remembered (up to 4 MiB).
+     */
+    idempotencyKey?: string | undefined;
+    /** After it has fired, the write may still be committed: see `HarmonyError.maybeCommitted`. */
+    signal?: AbortSignalLike | undefined;
+    /** How long the call may take, in milliseconds. Default: 10,000, plus 1,000 for each 64 KiB. */
+    timeoutMs?: number | undefined;
+}
+/** The result of a write. Versions compare as strings, and later ones are greater. */
+interface Committed {
+    version: string;
+}
+
+/** Keys, entries and reads in the public interface. */
+
+/**
+ * Keys sort by type first: bytes < string < number < bigint < boolean. Strings sort by code point.
+ */
+type KeyPart = Uint8Array | string | number | bigint | boolean;
+/**
+ * A bare part is a tuple of one: `'a'` and `['a']` are the same key. `[]` and NaN are invalid; -0
+ * is 0.
+ */
+type Key = readonly KeyPart[] | KeyPart;
+/** A key with its value and its version. */
+interface Entry<V = unknown> {
+    key: readonly KeyPart[];
+    value: V;
+    /** Compare versions of one database as strings: a later one is greater. */
+    version: string;
+}
+/**
+ * `start` is inclusive, `end` exclusive. `prefix` selects every key that begins with these parts,
+ * including the prefix itself.
+ */
+type Range = {
+    prefix: Key;
+} | {
+    start?: Key;
+    end?: Key;
+} | {
+    prefix: Key;
+    start?: Key;
+    end?: Key;
+};
+interface ScanOptions extends ReadOptions {
+    /** The maximum number of entries. Default: no limit. */
+    limit?: number | undefined;
+    /** Starts at the end of the range, and reads backwards. */
+    reverse?: boolean | undefined;
+    /**
+     * Continues an earlier scan of the same range and direction after its last entry, at the same
+     * version. `''` starts from the beginning.
+     */
+    cursor?: string | undefined;
+    /** Leaves the values out. */
+    keysOnly?: boolean | undefined;
+}
+/**
+ * Reads one consistent state, however long the iteration takes. Reading starts with the iteration,
+ * which also reports invalid arguments. `cursor` continues after the last returned entry; it is
+ * `''` at the end.
+ */
+interface Scan<V = unknown> extends AsyncIterable<Entry<V>> {
+    /**
+     * Returns all remaining entries, up to `limit`. Byte arrays of up to 4 KiB may share one buffer
+     * (of at most 2 MiB), like small Buffers in Node.js: copy one before you transfer it to another
+     * thread or keep it for long. Iteration, `get`, and `getMany` of a single key return arrays with
+     * buffers of their own.
+     */
+    toArray(): Promise<Entry<V>[]>;
+    readonly cursor: string;
+}
+/** The calls that read keys, which databases, transactions and snapshots all have. */
+interface Reader {
+    /**
+     * Reads the value of a key. You get `undefined` if the key does not exist.
+     * @example
+     * ```ts
+     * await db.put('theme', 'dark')
+     * console.log(await db.get<string>('theme')) // dark
+     * ```
+     */
+    get<V = unknown>(key: Key, options?: ReadOptions): Promise<V | undefined>;
+    /**
+     * Reads a key together with its version, which you can pass to a write as `ifVersion`. You get
+     * `undefined` if the key does not exist.
+     */
+    getEntry<V = unknown>(key: Key, options?: ReadOptions): Promise<Entry<V> | undefined>;
+    /**
+     * Reads the values of several keys from one consistent state, in the order of the keys. Small
+     * byte arrays may share a buffer: see `Scan.toArray`.
+     */
+    getMany<V = unknown>(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]>;
+    /**
+     * Reads a range of keys in order, from one consistent state. Reading starts when you iterate the
+     * result, or call `toArray()`.
+     * @example
+     * ```ts
+     * await db.put(['user', 1], 'Ada')
+     * for await (const { key, value } of db.scan({ prefix: 'user' })) {
+     *   console.log(key[1], value) // 1 Ada
+     * }
+     * ```
+     */
+    scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V>;
+}
+/** One write in a `batch`. */
+type Op = {
+    type: 'put';
+    key: Key;
+    value: unknown;
+} | {
+    type: 'delete';
+    key: Key;
+};
+/** A condition of a `batch`: the key has this version or, with `null`, does not exist. */
+interface Check {
+    key: Key;
+    version: string | null;
+}
+declare global {
+    interface ReadableStream<R> {
+        /** Stops reading the stream. */
+        cancel(reason?: unknown): Promise<void>;
+    }
+}
+
+/** Additions to numbers, in the public interface. */
+
+/**
+ * A decrease that ends below `min`, or an increase that ends above `max`, fails with `BOUND`.
+ * Bounds belong to the call, and are not stored with the key.
+ */
+interface Bounds {
+    min?: number | bigint | undefined;
+    max?: number | bigint | undefined;
+}
+/** The options of `db.add`. */
+interface AddOptions extends WriteOptions, Bounds {
+}
+/** An addition in a batch. */
+interface AddOp extends Bounds {
+    type: 'add';
+    key: Key;
+    delta: number | bigint;
+}
+interface Added<N extends number | bigint = number> extends Committed {
+    /**
+     * The sum, which is a bigint if the delta or the stored number is one. It is missing only if the
+     * call repeats an earlier one whose sum is no longer known.
+     */
+    readonly value?: N;
+}
+
+/** Exports and imports in the public interface: options, progress, and sources of data. */
+
+/** Bytes with a buffer of their own, as the streams of the host take them. */
+type OwnBytes = ReturnType<Uint8ArrayConstructor['of']>;
+interface OwnChunks extends AsyncIterableIterator<OwnBytes>, AsyncDisposable {
+    [Symbol.asyncIterator](): OwnChunks;
+}
+/** What Node's types for streams have, and those of the DOM lack. */
+interface NodeStream {
+    /** Iterates over the chunks of the stream. */
+    values(options?: {
+        preventCancel?: boolean;
+    }): OwnChunks;
+    [Symbol.asyncIterator](): OwnChunks;
+    /** Exists only so that the compiler accepts the standard form of this call. */
+    getReader(never: never): never;
+    /** Exists only so that the compiler accepts the standard form of this call. */
+    pipeThrough(never: never): never;
+    /** Exists only so that the compiler accepts the standard form of this call. */
+    tee(): never;
+}
+/** The host's stream, also for Node's functions in a program with the types of the DOM. */
+type ExportStream = ReadableStream<OwnBytes> & NodeStream;
+/** The options of `db.export`. */
+interface ExportOptions extends ReadOptions {
+    /**
+     * - `binary` (default): compact. An import finds any damage, and a file that was cut off.
+     * - `jsonl`: text, with a line `{"key":…,"value":…}` for each entry, and one
+     *   `{"collection":…,"document":…}` for each document.
+     */
+    format?: 'binary' | 'jsonl' | undefined;
+}
+/** `bytes` of the stream were read, and `entries` of the file are stored. */
+interface ImportProgress {
+    entries: number;
+    bytes: number;
+}
+/** A stream, or a blob such as the file of an `<input>`. */
+type ImportSource = ReadableStream<Uint8Array> | AsyncIterable<Uint8Array> | {
+    stream(): ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
+};
+/** The options of `db.import`. */
+interface ImportOptions {
+    /**
+     * Deletes everything that is there, all spaces included, once the whole file has been read and
+     * has no damage.
+     */
+    replace?: boolean | undefined;
+    /** Called after each batch. */
+    onProgress?: ((progress: ImportProgress) => void) | undefined;
+    /** An `AbortSignal` that cancels the call. */
+    signal?: AbortSignalLike | undefined;
+}
+
+/** What `cluster.diagnose()` and `harmonydb doctor` report. */
+/** In the order in which a connection passes them. */
+type DiagnosisStep = 'address' | 'tls' | 'upgrade' | 'relay' | 'members' | 'secret' | 'version' | 'link' | 'udp' | 'candidates';
+interface DiagnosisCheck {
+    readonly step: DiagnosisStep;
+    /** `warning`: the room works, but by a worse way than it could. */
+    readonly result: 'ok' | 'warning' | 'failed';
+    /** The address of a server, or the id of a peer. Absent if it is about this peer. */
+    readonly subject?: string;
+    /** What was seen. */
+    readonly message: string;
+    /** What to change. Absent if the result is `ok`. */
+    readonly advice?: string;
+}
+interface Diagnosis {
+    /** No check has failed. */
+    readonly ok: boolean;
+    readonly checks: readonly DiagnosisCheck[];
+}
+
+/** What belongs to rooms in the public interface: joining, members, guests and invitations. */
+
+/**
+ * A way for the peers of a room to find each other. BroadcastChannel (tabs) and WebSocket URLs are
+ * built in.
+ */
+interface Signaling {
+    /**
+     * Connects this peer to your signalling channel. Call `on` for each message that arrives for it.
+     */
+    connect(room: string, self: string, on: (from: string, message: unknown) => void): Promise<{
+        send(to: string | '*', message: unknown): void;
+        close(): void;
+    }>;
+}
+/**
+ * Nostr relays of your choice, by their `wss://` addresses: short for addresses that start with
+ * `nostr+`. They only introduce peers, which then need WebRTC.
+ */
+interface NostrRelays {
+    nostr: string | string[];
+}
+/** The part of `RTCConfiguration` that both WebRTC implementations understand. */
+interface IceConfiguration {
+    iceServers?: {
+        urls: string | string[];
+        username?: string;
+        credential?: string;
+    }[];
+    iceTransportPolicy?: 'all' | 'relay';
+}
+/** The options of `db.cluster.join`, for a room that you name yourself. */
+interface JoinOptions {
+    /** The name of the room, which is the same for all its members. */
+    room: string;
+    /**
+     * Shared by all members of the room: at least 128 random bits (`generateSecret`), or a pass
+     * phrase, which is stretched. It never leaves the peer.
+     */
+    secret: string;
+    /**
+     * `ws://` or `wss://` addresses, Nostr relays (`nostr+wss://`), or your own implementation, which
+     * replaces all others. Tabs of one origin also find each other without a server. `[]`: no servers
+     * (see `Cluster.adopt`).
+     */
+    signaling?: string | string[] | NostrRelays | Signaling | undefined;
+    /** STUN and TURN servers for WebRTC. */
+    rtc?: IceConfiguration | undefined;
+    /**
+     * Node peers that reach each other directly use encrypted TCP, which costs them less than WebRTC.
+     * `false` keeps this peer on WebRTC: its links use neither TCP nor the signalling server.
+     */
+    tcp?: boolean | undefined;
+    /**
+     * By default, links between devices carry compressed changes. So does the log on a witness that
+     * `share` has created together with its room. `true` also switches an existing room to that log:
+     * it gets level 4, which release 0.4 cannot read. `false`: this device compresses nothing.
+     */
+    compress?: boolean | undefined;
+    /**
+     * `server`: this peer is there to stay. While a room has servers, only they vote, so visitors can
+     * close their browsers at any time. `harmonydb serve` is one. `voter` prefers this peer where
+     * everyone votes; `learner` never votes. Default: `auto`.
+     */
+    role?: 'auto' | 'server' | 'voter' | 'learner' | undefined;
+    /**
+     * Sets which peers may vote in the room: `servers` (if there are any) or `everyone`. Default: the
+     * room keeps its rule, and a new room has `servers`.
+     */
+    voters?: 'servers' | 'everyone' | undefined;
+    /** As `OpenOptions.levelMax`, while this peer is in the room. The lower one counts. */
+    levelMax?: number | undefined;
+    /**
+     * Whether this peer may create the room. `auto` (default): only after it has found no other
+     * members. `false`: join an existing room only.
+     */
+    bootstrap?: 'auto' | boolean | undefined;
+    /**
+     * What to do if both this peer and the room have data. `fail` (default): `ROOM_CONFLICT`.
+     * `discard-local`: this peer's data is deleted. `merge`: what the room lacks is added to it, and
+     * what differs becomes a conflict (`Cluster.conflicts`).
+     */
+    onConflict?: 'fail' | 'discard-local' | 'merge' | undefined;
+    /** Ends a join that is still waiting. The peer then leaves the room. */
+    signal?: AbortSignalLike | undefined;
+    /** Default: as long as there is progress, and 30 to 60 seconds without. */
+    timeoutMs?: number | undefined;
+}
+/** The options of a join by link. The store remembers `rtc`, `tcp`, `compress` and `role`. */
+type LinkOptions = Pick<JoinOptions, 'rtc' | 'tcp' | 'compress' | 'role' | 'onConflict' | 'signal' | 'timeoutMs'>;
+interface LinkJoinOptions extends LinkOptions {
+    /** From `Cluster.share`. A URL that has the link as its fragment will do, too. */
+    link: string;
+}
+/** The options of `db.cluster.share`. */
+interface ShareOptions extends Pick<JoinOptions, 'rtc' | 'tcp' | 'compress' | 'role'> {
+    /**
+     * Where the devices find each other: the addresses that `signaling` takes. They become part of
+     * the link. In a page it can be a path, such as `/signal`. Needed unless this peer is in a room
+     * already.
+     */
+    via?: Exclude<JoinOptions['signaling'], Signaling>;
+    /**
+     * The signalling server keeps the encrypted log, so that any one device can commit. This call
+     * needs no network for that: see `ClusterStatus.witness`. Default: the room stays as it is.
+     */
+    witness?: boolean | undefined;
+}
+/** The options of `db.cluster.move`. */
+interface MoveOptions {
+    /** As `ShareOptions.via`. Default: the addresses of the old link. */
+    via?: ShareOptions['via'];
+    /**
+     * Moves also if this device cannot seal the old room, with the data that it has. The other
+     * devices may then go on there with the lost one, until they get the new link.
+     */
+    force?: boolean | undefined;
+}
+/** An entry or a document of this peer that a merge has not added to the room. */
+interface MergeConflict {
+    /** The name of its space. Undefined: the database itself. */
+    space: readonly KeyPart[] | undefined;
+    /** Only for an entry. */
+    key?: readonly KeyPart[];
+    /** Only for a document, as is `id`. */
+    collection?: string;
+    id?: unknown;
+    /** Only for a timer, which a member with a login cannot bring along: its id. */
+    timer?: string;
+    /** The value or the document, as this peer had it. Undefined: this peer had deleted it. */
+    value: unknown;
+    /**
+     * `EXISTS`: the room has another one under this key or id. Otherwise the code with which the room
+     * has refused it, such as `UNIQUE`.
+     */
+    code: ErrorCode;
+    message: string;
+    /** Deletes the conflict from this device. */
+    dismiss(): Promise<void>;
+}
+/** The result of a join with `onConflict: 'merge'`. */
+interface Merged {
+    /** The first 1,000 conflicts that are not dismissed, or fewer if they take more than 16 MiB. */
+    conflicts: MergeConflict[];
+    /** `Cluster.conflicts` lists more than these. */
+    hasMore: boolean;
+}
+/** Opens the database as a guest: it reads what the rules of a host allow. */
+interface GuestOptions {
+    /**
+     * The address that `harmonydb serve --rules` prints: `wss://shop.example/guest#hg1_…`. Nothing in
+     * it is secret.
+     */
+    guest: string;
+    /**
+     * Returns a token of your login, or one of `cluster.invite`. It is called for each connection,
+     * so return a fresh one. Without it, or if it returns `null`, the guest is a visitor without a
+     * name.
+     */
+    token?: (() => string | null | undefined | Promise<string | null | undefined>) | null | undefined;
+    /** As `HostedOptions.compress`. */
+    compress?: boolean | undefined;
+    /** As `HostedOptions.onConflict`. */
+    onConflict?: 'fail' | 'discard-local' | 'merge' | undefined;
+}
+/** Opens a room of a host (`harmonydb/host`). Its rules say what this user is there. */
+interface HostedOptions {
+    /**
+     * Where the host is attached: `https://app.example/db`, or in a page a path such as `/db`.
+     * `http:` works on this machine only.
+     */
+    host: string;
+    /** The name of the room. */
+    room: string;
+    /** As `GuestOptions.token`, or the token itself, which serves until it expires. */
+    token?: string | GuestOptions['token'];
+    /** Creates the room if it does not exist, and if the rule `create` allows it. */
+    create?: boolean | undefined;
+    /**
+     * `false`: a member sends and gets its data without compression and deltas, whose lengths depend
+     * on the content. Default: `true`.
+     */
+    compress?: boolean | undefined;
+    /**
+     * For a member whose device has data of its own under this name. `fail` (the default) refuses
+     * with `ROOM_CONFLICT`. `discard-local` deletes them. `merge` adds them to the room as far as the
+     * rules allow, and keeps the others as conflicts (`Cluster.conflicts`).
+     */
+    onConflict?: 'fail' | 'discard-local' | 'merge' | undefined;
+}
+/** A caller, as the rules and the functions of an app see it. */
+interface Who {
+    /**
+     * `visitor:` and 32 hexadecimal digits: the same for all tabs of a browser profile. For a user
+     * who has signed in: the name of the login, a colon, and `sub` of the token. `member` for members
+     * of the room.
+     */
+    readonly id: string;
+    /** What the token says. Empty for visitors and members. */
+    readonly claims: Readonly<Record<string, unknown>>;
+    /** The name of the room that a guest is in. */
+    readonly room?: string;
+}
+interface GuestInvitation {
+    /**
+     * The name of the user. The rules see `invite:` and this name as `who.id`. Default: a new one for
+     * each invitation.
+     */
+    sub?: string | undefined;
+    /** For the rules, as `who.claims`. Plain JSON, which the user can read. */
+    claims?: Readonly<Record<string, unknown>> | undefined;
+    /** Default: one day. */
+    expiresInMs?: number | undefined;
+}
+/** A guest with a connection to this peer. */
+interface ConnectedGuest extends Who {
+    /** How many connections it has: one for each tab. */
+    connections: number;
+}
+/** This handle is a guest (`GuestOptions`). */
+interface GuestStatus {
+    /** What the rules call this guest: `visitor:` and 32 hexadecimal digits. */
+    id: string;
+    /** The peer that answers it. */
+    host: string;
+    /** The version of the rules there. */
+    rules: number;
+}
+/** What the rule `access` makes of a user. A member has a copy of the room. `false`: no access. */
+type Access = 'member' | 'guest' | false;
+type Health = 'solo' | 'ok' | 'electing' | 'no-quorum' | 'left';
+/** The state of this device's connection to its room, from `db.cluster.status()`. */
+interface ClusterStatus {
+    health: Health;
+    /**
+     * The voters that this peer cannot reach, while `health` is `no-quorum`. Otherwise undefined, as
+     * it is for the users of a host. Empty if the cause is another, such as a full disk.
+     *
+     * `lastSeenMs` is a time like `Date.now()`, since which this peer has not seen the voter. For a
+     * voter that it has not seen since the database was opened, it is the time of that opening.
+     */
+    waitingFor?: readonly {
+        readonly id: string;
+        readonly lastSeenMs: number;
+    }[];
+    /** What the rules of a host make of this user. Undefined for a peer. */
+    access?: Access;
+    /** This peer's id. */
+    self: string;
+    clusterId: string;
+    room: string | undefined;
+    role: 'leader' | 'follower' | 'candidate' | 'learner';
+    /** Which peers may vote in this room. `servers`: only those, while there are any. */
+    voters: 'servers' | 'everyone';
+    /**
+     * Which formats the room uses. Only versions of HarmonyDB that support this level can be members,
+     * or open the store. It never falls. Undefined for a guest.
+     */
+    level?: number;
+    /**
+     * Only in a room with a witness. `ok`: it has all data, so this device may go. `lost`: it lacks
+     * commits that this device has. `moved`, also without a witness: the room has a new link.
+     */
+    witness?: 'joining' | 'ok' | 'unreachable' | 'full' | 'refused' | 'lost' | 'moved';
+    leader: string | undefined;
+    term: number;
+    commitIndex: number;
+    appliedIndex: number;
+    lastIndex: number;
+    /** Committed entries that this peer has yet to apply. */
+    lag: number;
+    /**
+     * Only during a merge, when reads may lack a part of this peer's former data. `waiting`: they are
+     * put aside until it is a member.
+     */
+    merge?: 'waiting' | 'adding';
+    /**
+     * The bytes of a large write or of a first sync that is under way, for a progress bar. `total`
+     * may be an estimate. Undefined while there is none.
+     */
+    transfers?: {
+        up?: {
+            done: number;
+            total: number;
+        };
+        down?: {
+            done: number;
+            total: number;
+        };
+    };
+    /** Only for guests. */
+    guest?: GuestStatus;
+}
+/** A device or process with a copy of the database, from `db.cluster.members()`. */
+interface Member {
+    id: string;
+    role: 'voter' | 'learner';
+    state: 'self' | 'connected' | 'connecting' | 'unreachable';
+    kind: 'tab' | 'node' | 'unknown';
+    /** True if the member joined with `role: 'server'`. False if this peer was never linked to it. */
+    server: boolean;
+    /**
+     * The room cannot write without this member. Losing a tab counts as losing its whole browser.
+     */
+    essential: boolean;
+    leader: boolean;
+    self: boolean;
+    /**
+     * What carries the messages to this member. `browser`: both are tabs of one browser. `relay`: the
+     * signalling server passes them on. `websocket`: one of the two is that server. Undefined without
+     * a link, and until the link's first attempt at WebRTC has ended.
+     */
+    link?: 'webrtc' | 'tcp' | 'browser' | 'relay' | 'websocket' | undefined;
+    rttMs: number | undefined;
+    /** The last log entry known to be on this member. Only the leader knows it. */
+    matchIndex: number | undefined;
+}
+/** What `Cluster.recover` could not keep. */
+interface Recovered {
+    /** The names of spaces whose data only the lost peers had. They do not exist any more. */
+    lostSpaces: readonly (readonly KeyPart[])[];
+}
+/**
+ * Sharing and syncing: `db.cluster`. A room is a shared database, and its members are the devices
+ * and processes that have a copy.
+ */
+interface Cluster {
+    /**
+     * Shares this database, and returns the link with which other devices join it. Outside a room, it
+     * creates one with the data that are here. The link contains the secret: its holder may read and
+     * write all. It fails with `ROOM_CONFLICT` if another device has moved the room.
+     * @example
+     * ```tsx
+     * const link = await db.cluster.share({ via: '/signal', witness: true })
+     * const invitation = `${location.origin}/#${link}`
+     * ```
+     */
+    share(options?: ShareOptions): Promise<string>;
+    /**
+     * Replaces the link of the shared database, for example after you lose a device, and returns the
+     * new one. The old link then reads nothing new and writes nothing. Other devices `join` the new
+     * one, and keep their data and drafts.
+     */
+    move(options?: MoveOptions): Promise<string>;
+    /**
+     * Joins a shared database by its link, and merges this device's data into it. Returns what could
+     * not be added.
+     */
+    join(link: string, options: LinkOptions & {
+        onConflict: 'merge';
+    }): Promise<Merged>;
+    /**
+     * Joins a shared database, and merges this device's data into it. Returns what could not be
+     * added.
+     */
+    join(options: (JoinOptions | LinkJoinOptions) & {
+        onConflict: 'merge';
+    }): Promise<Merged>;
+    /**
+     * Joins a shared database by the link from `share`, and starts syncing. It never creates a room.
+     * The database remembers the link, and returns to the room whenever it is opened, until `leave`.
+     * @example
+     * ```tsx
+     * await db.cluster.join(location.href) // the link is the fragment of this URL
+     * ```
+     */
+    join(link: string, options?: LinkOptions): Promise<void>;
+    /** Joins a shared database by the `link` in the options, and starts syncing. */
+    join(options: LinkJoinOptions): Promise<void>;
+    /**
+     * Joins a shared database by its name and secret, or creates it. Resolves once this peer is a
+     * member and has caught up.
+     */
+    join(options: JoinOptions): Promise<void>;
+    /** Stops syncing: leaves the room, and forgets its link. The data stays on this device. */
+    leave(): Promise<void>;
+    /**
+     * Lists the documents and entries that a merge could not add. They stay on this device until you
+     * dismiss them.
+     */
+    conflicts(): AsyncIterableIterator<MergeConflict, undefined, undefined>;
+    /**
+     * Connects to the peer with this id over your own connection: an `RTCPeerConnection` (in Node.js
+     * that of `@roamhq/wrtc`), a `Peer` of simple-peer, or a `PeerConnection` of node-datachannel.
+     * Call it on both sides, before or after `join`, once for each connection.
+     */
+    adopt(id: string, connection: unknown): Promise<void>;
+    /**
+     * Returns the current state of the connection, such as `health` and the progress of a sync.
+     * @example
+     * ```ts
+     * console.log(db.cluster.status().health) // solo
+     * ```
+     */
+    status(): ClusterStatus;
+    /** Lists the devices and processes that share this database, and whether they are connected. */
+    members(): Member[];
+    /**
+     * Tests each step of connecting, and says which one fails and what to change. It is about the
+     * latest `join`, also one that has failed or still waits. It takes a few seconds at most where
+     * the servers answer, and changes nothing.
+     */
+    diagnose(): Promise<Diagnosis>;
+    /**
+     * Calls your listener with the state of the connection, now and after every change. Call the
+     * returned function to stop. It also reports members that join, leave, connect or disconnect. A
+     * closed tab stays connected while another tab of its browser keeps its vote.
+     * @example
+     * ```ts
+     * const unsubscribe = db.cluster.subscribe(({ health }) => {
+     *   if (health === 'no-quorum') console.warn('You are offline')
+     * })
+     * ```
+     */
+    subscribe(listener: (status: ClusterStatus, members: Member[]) => void): () => void;
+    /**
+     * Gives a member a vote, replacing another voter if there are no free seats. Works on any peer.
+     */
+    promote(id: string): Promise<void>;
+    /** Removes a member, including one that is gone for good. Works on any peer. */
+    remove(id: string): Promise<void>;
+    /** Changes which peers may vote in this room, while it runs. Every member can call it. */
+    setVoters(voters: 'servers' | 'everyone'): Promise<void>;
+    /**
+     * Turns the witness, an end-to-end encrypted sync server, on or off for this room. Moves the
+     * votes of the room to the witness of its signalling server, or back to its devices. Resolves
+     * when that is complete. The link stays the same.
+     */
+    setWitness(witness: boolean): Promise<void>;
+    /** Makes another voter the leader: the member with this id, if you name one. */
+    transferLeadership(to?: string): Promise<void>;
+    /** Returns a token with which a guest signs in (`GuestOptions.token`). */
+    invite(guest?: GuestInvitation): Promise<string>;
+    /** Lists the guests that are connected to this peer (`harmonydb serve --rules`), sorted by id. */
+    guests(): ConnectedGuest[];
+    /**
+     * Blocks a guest, and closes its connections. Takes the id that the rules see. A user with a
+     * login can come back with a new token.
+     */
+    revoke(id: string): Promise<void>;
+    /**
+     * Makes the database writable again after a majority of the voters is lost for good. Use it only
+     * then. Starts a new cluster from this peer's data; data that only the lost peers had is gone,
+     * and unacknowledged writes may appear. Other survivors then join it with `onConflict: 'merge'`.
+     * If the old majority returns, it remains a separate cluster.
+     */
+    recover(options: {
+        confirmDataLoss: true;
+    }): Promise<Recovered>;
+    /**
+     * Makes the database writable again. This form fits code for release 0.1, which expects no
+     * result.
+     */
+    recover(options: {
+        confirmDataLoss: true;
+    }): Promise<void>;
+    /** Disconnects this peer from all others, or reconnects it, for demonstrations and tests. */
+    partition(cut: boolean): void;
+}
+
+/** The type of live results. Exported through `types.ts`. */
+/**
+ * A live query: a result that updates automatically. It fits React's `useSyncExternalStore`, and is
+ * a Svelte store. All live results of a database always show the same commit.
+ */
+interface Live<T> {
+    /**
+     * The latest result. It is `undefined` while loading, and after `FORBIDDEN` or `UNAUTHORIZED`.
+     */
+    readonly current: T | undefined;
+    /** What the last run threw. `undefined` after a run that worked. */
+    readonly error: unknown;
+    /**
+     * Resolves with the current result, which includes your drafts so far. It is the same promise
+     * until the result changes or fails, or one of your writes waits to be shown.
+     */
+    readonly ready: Promise<T>;
+    /**
+     * Calls your listener immediately and after each change, until you call the returned function.
+     * Five seconds after its last listener has gone, a result is dropped; using it again starts it
+     * again.
+     * @example
+     * ```ts
+     * const unsubscribe = db.collections.tasks.live().subscribe(tasks => {
+     *   console.log(tasks ?? 'Loading')
+     * })
+     * ```
+     */
+    readonly subscribe: (listener: (value: T | undefined) => void) => () => void;
+}
+
+/**
+ * The locking option of reads in a transaction. Apart from `types.ts`, which exports public names
+ * only.
+ */
+interface LockOption {
+    /**
+     * Locks what it reads exclusively until the transaction ends, then reads the newest data. Waits
+     * for other transactions that hold a lock on it. A scan locks its whole range, even if `limit`
+     * ends it earlier.
+     */
+    forUpdate?: boolean | undefined;
+}
+
+/** The public types of operators. Their `~` fields exist only for the compiler. */
+/** What `increment` returns. */
+interface Increment<N> {
+    readonly '~increment': N;
+}
+/** What `arrayUnion` and `arrayRemove` return. */
+interface ArrayOperator<E> {
+    readonly '~elements': E;
+}
+/** What `patch` returns. */
+interface Patch<F> {
+    readonly '~patch': F;
+}
+/** Values without fields of their own. A branded string counts as an object. */
+type Opaque = string | Date | ArrayBuffer | ArrayBufferView | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | {
+    arrayBuffer(): unknown;
+};
+type OperatorOf<V, Whole = V> = V extends number ? Increment<number> : V extends bigint ? Increment<bigint> : V extends readonly (infer E)[] ? ArrayOperator<E> : V extends Opaque ? never : V extends object ? Patch<Changes<Exclude<Extract<Whole, object>, Opaque | readonly unknown[]>>> : never;
+/** An entry of a map can be removed, like an optional field. */
+type Removal<T> = string extends keyof T ? undefined : never;
+/** The changed fields of an update: a value or an operator for each. */
+type Changes<T> = {
+    [F in keyof T]?: T[F] | OperatorOf<T[F]> | Removal<T>;
+};
+
+type Field<T, F> = T extends unknown ? (F extends keyof T ? T[F] : undefined) : never;
+/** An array has an entry for each of its elements. */
+type Element<V> = V extends Uint8Array ? V : V extends readonly (infer E)[] ? E : V;
+/** The references to follow. `Refs` has the type of the documents that each one names. */
+type Include<Refs> = {
+    readonly [F in keyof Refs]?: boolean | undefined;
+};
+/** Refuses names that are no references. */
+type Including<Refs, I> = {
+    include: I & {
+        readonly [F in Exclude<keyof I, keyof Refs>]: never;
+    };
+};
+/** What `get` returns, in the place of each id. */
+type Followed<V, To> = V extends null | undefined ? V : V extends readonly (infer E)[] ? Followed<E, To>[] : To | undefined;
+type FollowedIf<Wanted, V, To> = Wanted extends true ? Followed<V, To> : V;
+/** A document with the included documents in the place of their ids. */
+type Included<T, Refs, I> = T extends unknown ? {
+    [F in keyof T]: F extends keyof I & keyof Refs ? FollowedIf<I[F], T[F], Refs[F]> : T[F];
+} : never;
+
+/** The public types of totals: their declaration, and the calls that read them. */
+
+/** @typeParam By The fields that can name a group. @typeParam Sum Those that can be summed. */
+interface TotalDefinition<By = string, Sum = string> {
+    /** Documents with equal values in these fields are one group. Default: all are one. */
+    readonly by?: readonly By[];
+    /** A field with safe integers or bigints. Without it, the total counts documents. */
+    readonly sum?: Sum;
+    /** A write that would take the total of a group below it fails with `BOUND`. */
+    readonly min?: number | bigint;
+    /** A write that would take the total of a group above it fails with `BOUND`. */
+    readonly max?: number | bigint;
+}
+/** What the compiler knows of a total: the values that name a group, and the type of its sum. */
+type TotalType<Values = readonly unknown[], Sum = number | bigint> = {
+    readonly values: Values;
+    readonly sum: Sum;
+};
+/** The totals of a `CollectionDefinition`. */
+type TotalsIn<Definition> = Definition extends {
+    readonly of?: {
+        readonly totals?: infer Totals;
+    };
+} ? Totals : never;
+type Group<S, Rest extends readonly unknown[]> = S extends TotalType<infer V extends readonly unknown[], unknown> ? V extends readonly [] ? [values?: readonly [], ...Rest] : [values: Readonly<V>, ...Rest] : never;
+type SumOf<S> = S extends TotalType<unknown, infer Sum> ? Sum : never;
+interface TotalReader<Totals, Options> {
+    /**
+     * Reads a count or a sum that you have declared in `totals`, for one group. It is 0 if the group
+     * has no documents. `values` has one value for each field in `by`; `null` stands for a missing
+     * one.
+     */
+    total<N extends keyof Totals & string>(name: N, ...group: Group<Totals[N], [options?: Options]>): Promise<SumOf<Totals[N]>>;
+}
+interface LiveTotalReader<Totals> {
+    /** Returns a live query of the count or sum of one group. */
+    liveTotal<N extends keyof Totals & string>(name: N, ...group: Group<Totals[N], []>): Live<SumOf<Totals[N]>>;
+}
+/** A collection without totals has neither method, so its type is the one of 0.2. */
+type IfAny<Totals, Methods> = keyof Totals extends never ? unknown : Methods;
+type TotalsOf<Definition, Options> = IfAny<TotalsIn<Definition>, TotalReader<TotalsIn<Definition>, Options>>;
+type LiveTotalsOf<Definition> = IfAny<TotalsIn<Definition>, LiveTotalReader<TotalsIn<Definition>>>;
+
+/** The public types of collections: definitions, queries, and what `db.collections` has. */
+
+/** A collection as `open` takes it. Create one with `collection`. */
+interface CollectionDefinition<T = unknown, New = unknown, Id = unknown, Q = unknown, R = unknown, Totals = unknown> {
+    readonly schema: StandardSchemaV1;
+    readonly key: string;
+    readonly indexes?: Readonly<Record<string, unknown>>;
+    readonly references?: R;
+    readonly totals?: Readonly<Record<string, TotalDefinition>>;
+    readonly version?: number;
+    /** Turns a document of an older version into one that the schema accepts. */
+    readonly migrate?: (document: Record<string, unknown>, from: number) => unknown;
+    /** Exists for the compiler only. */
+    readonly of?: {
+        readonly document: T;
+        readonly insert: New;
+        readonly id: Id;
+        readonly query: Q;
+        readonly totals?: Totals;
+    };
+}
+/** The documents of a definition: `type Todo = Document<typeof todos>`. */
+type Document<D> = D extends CollectionDefinition<infer T> ? T : never;
+/**
+ * A collection without references gets `plain`. With an overload, TypeScript cannot infer the type
+ * of a page in a loop that passes the page's cursor back.
+ */
+interface PageCalls<T, Q, Options, Refs> {
+    /** Returns one page, with related documents in the place of the ids that you `include`. */
+    page<const I extends Include<Refs>>(query: Q & {
+        filter?: (document: T) => boolean;
+    } & Including<Refs, I>, options?: Options): Promise<{
+        documents: Included<T, Refs, I>[];
+        cursor: string | null;
+    }>;
+    /** Returns one page of documents, and a cursor for the next one, or `null` after the last. */
+    page(query?: Q & {
+        filter?: (document: T) => boolean;
+    }, options?: Options): Promise<{
+        documents: T[];
+        cursor: string | null;
+    }>;
+    /** Returns one page of documents, and a cursor for the next one, or `null` after the last. */
+    plain(query?: Q & {
+        filter?: (document: T) => boolean;
+        include?: Readonly<Record<string, never>>;
+    }, options?: Options): Promise<{
+        documents: T[];
+        cursor: string | null;
+    }>;
+}
+/** The calls that read the documents of a collection. */
+interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoNames> {
+    /**
+     * Reads a document by its id, with related documents in the place of the ids that you `include`.
+     */
+    get<const I extends Include<Refs>>(id: Id, options: Options & Including<Refs, I>): Promise<Included<T, Refs, I> | undefined>;
+    /**
+     * Reads a document by its id. You get `undefined` if there is none.
+     * @example
+     * ```ts
+     * const task = await db.collections.tasks.get('milk')
+     * console.log(task?.title) // Buy milk
+     * ```
+     */
+    get(id: Id, options?: Options): Promise<T | undefined>;
+    /** Reads several documents, with related documents in the place of the ids that you `include`. */
+    getMany<const I extends Include<Refs>>(ids: readonly Id[], options: Options & Including<Refs, I>): Promise<(Included<T, Refs, I> | undefined)[]>;
+    /**
+     * Reads several documents from one consistent state, in the order of the ids. A missing one is
+     * `undefined`.
+     * @example
+     * ```ts
+     * const [milk, rent] = await db.collections.tasks.getMany(['milk', 'rent'])
+     * ```
+     */
+    getMany(ids: readonly Id[], options?: Options): Promise<(T | undefined)[]>;
+    /** Finds documents, with related documents in the place of the ids that you `include`. */
+    find<const I extends Include<Refs>>(query: Q & {
+        filter?: (document: T) => boolean;
+    } & Including<Refs, I>, options?: Options): Promise<Included<T, Refs, I>[]>;
+    /**
+     * Finds the documents that match a {@link Query}. Without a query, you get all of them. They come
+     * from one consistent state, each once. `filter` runs here, on the documents that the index
+     * returns; `limit` counts those that pass it.
+     * @example
+     * ```ts
+     * const open = await db.collections.tasks.find({
+     *   where: { done: false },
+     *   orderBy: { due: 'desc' },
+     *   limit: 20,
+     * })
+     * console.log(open.map(task => task.title)) // [ 'Buy milk' ]
+     * ```
+     */
+    find(query?: Q & {
+        filter?: (document: T) => boolean;
+    }, options?: Options): Promise<T[]>;
+    /**
+     * Returns one page of documents, and a cursor for the next one. The cursor is safe in a URL, and
+     * is `null` after the last page.
+     * @example
+     * ```ts
+     * const { tasks } = db.collections
+     * const first = await tasks.page({ orderBy: 'due', limit: 1 })
+     * const second = await tasks.page({ orderBy: 'due', limit: 1, after: first.cursor })
+     * console.log(second.documents[0]?.title) // Buy milk
+     * ```
+     */
+    page: PageCalls<T, Q, Options, Refs>[unknown extends T ? 'page' : keyof Refs extends never ? 'plain' : 'page'];
+    /** Tells which index a query would use now, and whether it would sort documents in memory. */
+    explain(query?: Q & {
+        filter?: (document: T) => boolean;
+        include?: Include<Refs>;
+    }, options?: Options): Promise<{
+        index: string | null;
+        sorts: boolean;
+    }>;
+    /**
+     * Counts the documents that match a query. It ignores `include`, so you can pass the query of a
+     * list.
+     * @example
+     * ```ts
+     * console.log(await db.collections.tasks.count({ where: { done: false } })) // 1
+     * ```
+     */
+    count(query?: Q & {
+        include?: Include<Refs>;
+    }, options?: Options): Promise<number>;
+}
+/** With an `idempotencyKey`, choose the id of an inserted document yourself. */
+type DocumentWriteOptions = Omit<WriteOptions, 'ifVersion'>;
+/** The calls that write the documents of a collection. */
+interface CollectionWriter<T, New, Id, Written, Options> {
+    /**
+     * Adds a new document, after checking it against your schema. Fails with `EXISTS` if there is a
+     * document with this id.
+     * @example
+     * ```ts
+     * await db.collections.tasks.insert({ id: 'tea', title: 'Buy tea' })
+     * ```
+     */
+    insert(document: New, options?: Options): Promise<Written>;
+    /**
+     * Inserts a document, or replaces the one with its id (an upsert).
+     * @example
+     * ```ts
+     * await db.collections.tasks.put({ id: 'milk', title: 'Buy oat milk' })
+     * ```
+     */
+    put(document: New, options?: Options): Promise<Written>;
+    /**
+     * Inserts all documents or none, and returns a result for each, in order. If one of them fails,
+     * the paths in the error's `issues` begin with its position. The limits are those of a
+     * transaction.
+     * @example
+     * ```ts
+     * await db.collections.tasks.insertMany([{ title: 'Buy tea' }, { title: 'Call Ada' }])
+     * ```
+     */
+    insertMany(documents: readonly New[], options?: Options): Promise<Written[]>;
+    /**
+     * Inserts or replaces several documents: all of them, or none. Results, errors and limits are
+     * those of `insertMany`.
+     */
+    putMany(documents: readonly New[], options?: Options): Promise<Written[]>;
+    /**
+     * Changes some fields of a document, and keeps the others. You can also pass a function that
+     * returns the whole new document; it may run again after a conflict.
+     *
+     * `undefined` removes an optional field, and leaves one with a default as it is. Fails with
+     * `ABSENT` if there is no document with this id. A field may have an operator: `increment`,
+     * `arrayUnion`, `arrayRemove` or `patch`.
+     * @example
+     * ```ts
+     * await db.collections.tasks.update('milk', { done: true })
+     * await db.collections.tasks.update('milk', task => ({ ...task, done: !task.done }))
+     * ```
+     */
+    update(id: Id, change: Partial<T> | Changes<T> | ((document: T) => New), options?: Options): Promise<Written>;
+    /**
+     * Deletes a document. Does nothing if there is no document with this id.
+     * @example
+     * ```ts
+     * await db.collections.tasks.delete('milk')
+     * ```
+     */
+    delete(id: Id, options?: Options): Promise<void>;
+}
+/** The options of `updateMany` and `deleteMany`. */
+interface QueryWriteOptions extends DocumentWriteOptions {
+    /**
+     * False: works in batches at any size. After an error or an abort, earlier batches stay.
+     * `timeoutMs` is then for each batch. Default: true.
+     */
+    atomic?: boolean | undefined;
+    /** Called after each commit, with the number of documents so far. */
+    onProgress?: ((progress: {
+        count: number;
+    }) => void) | undefined;
+}
+interface QueryWriter<T, New, Q, Options> {
+    /**
+     * Updates the documents that `find` would return: all of them, or none. `{}` selects all. An
+     * `undefined` condition is refused, and so is a field that the schema lacks.
+     * @example
+     * ```ts
+     * const { tasks } = db.collections
+     * const { count } = await tasks.updateMany({ where: { done: false } }, { done: true })
+     * console.log(count) // 1
+     * ```
+     */
+    updateMany(query: Q & {
+        filter?: (document: T) => boolean;
+    }, change: Partial<T> | Changes<T> | ((document: T) => New), options?: Options): Promise<{
+        count: number;
+    }>;
+    /**
+     * Deletes the documents that match a query, which is checked as in `updateMany`. Fails with
+     * `TOO_LARGE` if they do not fit into one transaction, unless you pass `atomic: false`.
+     * @example
+     * ```ts
+     * await db.collections.tasks.deleteMany({ where: { done: true } })
+     * ```
+     */
+    deleteMany(query: Q & {
+        filter?: (document: T) => boolean;
+    }, options?: Options): Promise<{
+        count: number;
+    }>;
+}
+/** The result of `insert`, `put` and `update`. */
+interface WrittenDocument<T> extends Committed {
+    /** As it was stored, with the defaults of the schema. */
+    document: T;
+}
+/**
+ * The documents of one collection, such as `db.collections.tasks`. Select them with a
+ * {@link Query}. For writes that work offline, use `db.draft`.
+ */
+interface Collection<T, New, Id, Q, Refs = NoNames> extends CollectionReader<T, Id, Q, ReadOptions, Refs>, CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions>, QueryWriter<T, New, Q, QueryWriteOptions> {
+    /** Returns a live query with related documents. It also updates when an included one changes. */
+    live<const I extends Include<Refs>>(query: Q & Including<Refs, I>): Live<readonly Included<T, Refs, I>[]>;
+    /**
+     * Returns a live query: a list of the matching documents that updates automatically. Pass it to
+     * `useLive`, or `subscribe` to it. Equal queries share one result.
+     * @example
+     * ```ts
+     * const open = db.collections.tasks.live({ where: { done: false }, orderBy: 'due' })
+     * const unsubscribe = open.subscribe(tasks => console.log(tasks))
+     * ```
+     */
+    live(query?: Q): Live<readonly T[]>;
+    /** Returns a live query of one document, with the related documents that you `include`. */
+    liveOne<const I extends Include<Refs>>(id: Id, options: Including<Refs, I>): Live<Included<T, Refs, I> | null>;
+    /**
+     * Returns a live query of one document. Its result is `null` if there is none with this id.
+     * @example
+     * ```ts
+     * const task = await db.collections.tasks.liveOne('milk').ready
+     * console.log(task?.title) // Buy milk
+     * ```
+     */
+    liveOne(id: Id): Live<T | null>;
+    /** Returns a live query of the number of matching documents. */
+    liveCount(query?: Q & {
+        include?: Include<Refs>;
+    }): Live<number>;
+}
+/**
+ * Documents inside a transaction. Its reads see what it has written. The commit waits for writes
+ * that were not awaited, and fails if one of them does.
+ */
+interface TransactionCollection<T, New, Id, Q, Refs = NoNames> extends CollectionReader<T, Id, Q, ReadOptions & LockOption, Refs>, CollectionWriter<T, New, Id, T, never>, QueryWriter<T, New, Q, never> {
+}
+/** The collections as the function of a live result reads them. */
+type CollectionReaders<C> = {
+    readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, unknown, infer Id, infer Q, infer R> ? CollectionReader<T, Id, Q, ReadOptions, Referred<C, R>> & TotalsOf<C[N], ReadOptions> : never;
+};
+/** No names: the default of type parameters that map names to something. */
+type NoNames = Readonly<Record<never, never>>;
+type CollectionDefinitions = Readonly<Record<string, CollectionDefinition>>;
+/** References name a collection that is opened, too, and whose ids have the column's type. */
+type Referring<C> = {
+    readonly [N in keyof C]: string extends N ? unknown : C[N] extends CollectionDefinition<infer T, unknown, unknown, unknown, infer R> ? {
+        readonly references?: {
+            readonly [F in keyof R]: Target<C, R[F], NonNullable<Element<Field<T, F>>>>;
+        };
+    } : never;
+};
+type Target<C, To, V> = To extends keyof C ? C[To] extends CollectionDefinition<unknown, unknown, infer Id> ? V extends Id ? To : never : never : keyof C;
+/** The type of the documents that each reference names. */
+type Referred<C, R> = {
+    readonly [F in keyof R]: R[F] extends keyof C ? Document<C[R[F]]> : unknown;
+};
+type Collections<C> = {
+    readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id, infer Q, infer R> ? Collection<T, New, Id, Q, Referred<C, R>> & TotalsOf<C[N], ReadOptions> & LiveTotalsOf<C[N]> : never;
+};
+type TransactionCollections<C> = {
+    readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id, infer Q, infer R> ? TransactionCollection<T, New, Id, Q, Referred<C, R>> & TotalsOf<C[N], ReadOptions & LockOption> : never;
+};
+
+/** The public types of drafts. Exported through `types.ts`. */
+
+/** Why a draft is refused. */
+interface DraftRefusal {
+    /** That of the database's error, such as `BOUND`. `REFUSED` if the mutator threw its own. */
+    readonly code: ErrorCode;
+    readonly reason: string;
+}
+/**
+ * An optimistic write, from `db.draft` or `db.mutate`. It is kept on this device until it is
+ * committed or dismissed.
+ */
+interface Draft<Returned = {
+    result?: unknown;
+}> {
+    readonly id: string;
+    readonly mutator: string;
+    readonly args: unknown;
+    /** `kept` and `sending` mean that the write is pending. The other two states are final. */
+    readonly state: 'kept' | 'sending' | 'committed' | 'refused';
+    /** Why it was refused: the message of what the mutator threw, or the text of a write rule. */
+    readonly reason: string | undefined;
+    /** Why it was refused, as `DraftRefusal.code`. `ABORTED` if it was withdrawn. */
+    readonly code: ErrorCode | undefined;
+    /**
+     * Set while a waiting draft fails on the data of this device, so that live results do not show
+     * it. It is sent all the same, and may be committed, unless it is withdrawn.
+     */
+    readonly wouldBeRefused: DraftRefusal | undefined;
+    /** Resolves once the draft is on this device's disk. */
+    readonly kept: Promise<void>;
+    /**
+     * Resolves once the draft is committed. Rejects with `REFUSED`, and the error that refused it as
+     * its cause, or with `CLOSED`: then it is sent after the next start. If a host has run the draft,
+     * `result` is what its function has returned.
+     */
+    readonly committed: Promise<Committed & Returned>;
+    /** Removes a refused draft from `Database.drafts`. */
+    readonly dismiss: () => Promise<void>;
+    /**
+     * Cancels a pending write, so that it will not take effect. Fails with `CONFLICT` if it was sent
+     * already.
+     */
+    readonly withdraw: () => Promise<void>;
+}
+/** A draft of a whole document. */
+interface DocumentDraft<T> extends Draft {
+    /** As it will be stored, with the defaults of the schema, such as a random id. */
+    readonly document: T;
+}
+/**
+ * The optimistic writes of one collection, such as `db.draft.tasks`. Each returns immediately,
+ * works offline, and throws `VALIDATION` for what the schema refuses.
+ */
+interface DraftCollection<T, New, Id> {
+    /**
+     * Adds a new document optimistically. The draft is refused if there is a document with this id.
+     * @example
+     * ```ts
+     * const { document } = db.draft.tasks.insert({ title: 'Buy tea' })
+     * console.log(document.done) // false
+     * ```
+     */
+    insert(document: New): DocumentDraft<T>;
+    /** Inserts a document optimistically, or replaces the one with its id. */
+    put(document: New): DocumentDraft<T>;
+    /**
+     * Changes some fields optimistically, and keeps what others have written to the rest. The draft
+     * is refused if the document is gone by then. An operator, such as `increment(1)`, works on the
+     * value that the field has at the commit.
+     * @example
+     * ```ts
+     * db.draft.tasks.update('milk', { done: true })
+     * ```
+     */
+    update(id: Id, change: Partial<T> | Changes<T>): Draft;
+    /**
+     * Deletes a document optimistically. Does nothing if there is no document with this id.
+     * @example
+     * ```ts
+     * db.draft.tasks.delete('milk')
+     * ```
+     */
+    delete(id: Id): Draft;
+}
+type DraftCollections<C> = {
+    readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id> ? DraftCollection<T, New, Id> : never;
+};
+
+/** The types of presence. Exported through `types.ts`. */
+
+/** The type of a state, unless you name one. */
+type PresenceState = Readonly<Record<string, unknown>>;
+/** One tab, or one open database of a Node process. */
+interface PresenceEntry<S = PresenceState> {
+    /** The tab's `Presence.id`. A user with two tabs has two entries. */
+    readonly id: string;
+    /**
+     * The user, as the host knows it: no tab can choose it. `claims` has only what the rule
+     * `presence` shows. The `id` is `member` for all who know the room's secret.
+     */
+    readonly who: Pick<Who, 'id' | 'claims'>;
+    readonly state: S;
+}
+/** Who is online, and messages between their tabs: `db.presence`. Nothing of it is stored. */
+interface Presence {
+    /** Names this tab until the database is closed. */
+    readonly id: string;
+    /**
+     * Shows this tab to the others with a state, such as a name or a cursor. The value replaces the
+     * previous one, and has at most 8 KiB. `null` takes the tab off the list. Call it as often as you
+     * like: only the newest state is sent.
+     * @throws INVALID_VALUE, TOO_LARGE, FORBIDDEN (the rules have no presence for guests), CLOSED
+     * @example
+     * ```ts
+     * db.presence.set({ name: 'Ada', cursor: [120, 48] })
+     * ```
+     */
+    set(state: unknown): void;
+    /**
+     * Returns a live query of who is online. It has all tabs with a state, also this one, in the
+     * order of their ids.
+     */
+    live<S = PresenceState>(): Live<readonly PresenceEntry<S>[]>;
+    /**
+     * Sends a message to all other tabs that are connected now. It arrives at most once.
+     * @throws As `set`; VALIDATION; TIMEOUT above 50 messages a second.
+     */
+    send(name: string, data?: unknown): void;
+    /** Calls the listener for each message with this name, until you call the returned function. */
+    on<D = unknown, S = PresenceState>(name: string, listener: (data: D, from: PresenceEntry<S | undefined>) => void): () => void;
+}
+
+/**
+ * The types of `db.call` and `db.mutate`, which come from the rules. Exported through `types.ts`.
+ */
+
+/** The options of a function of `db.call`. */
+type DirectCallOptions = Pick<WriteOptions, 'idempotencyKey' | 'signal' | 'timeoutMs'>;
+type Unchecked = any;
+/** `db.call` of a database that was opened without the type of the rules. */
+type UntypedCalls = Readonly<Record<string, (args?: Unchecked, options?: DirectCallOptions) => Promise<Unchecked>>>;
+/** What `defineRules` returns, as far as a page needs it. */
+interface TypeOfRules {
+    readonly version: number;
+    readonly calls?: object;
+    readonly collections?: CollectionDefinitions;
+}
+type Given<T> = [NonNullable<T>] extends [never] ? NoNames : NonNullable<T>;
+type FunctionsOf<R extends TypeOfRules> = Given<R['calls']>;
+type CollectionsOf<R extends TypeOfRules> = Given<R['collections']>;
+type RunOf<F> = F extends {
+    readonly run: infer Run;
+} ? Run : F;
+/** What a caller passes: the input of the schema, or else what the function takes. */
+type ArgsOf<F> = F extends {
+    readonly args: infer S extends StandardSchemaV1;
+} ? StandardSchemaV1.InferInput<S> : RunOf<F> extends (tx: never, args: infer A) => unknown ? A : never;
+type ResultOf<F> = RunOf<F> extends (...given: never) => infer R ? Awaited<R> : never;
+type Passed<A, Rest extends unknown[]> = undefined extends A ? [args?: A, ...Rest] : [args: A, ...Rest];
+/** `db.call`, from `typeof rules`. */
+type CallsOf<R extends TypeOfRules, F = FunctionsOf<R>> = {
+    readonly [Name in keyof F]: (...given: Passed<ArgsOf<F[Name]>, [options?: DirectCallOptions]>) => Promise<ResultOf<F[Name]>>;
+};
+/** `db.mutate`, from `typeof rules`. */
+type DraftsOf<R extends TypeOfRules, F = FunctionsOf<R>> = {
+    readonly [Name in keyof F]: (...given: Passed<ArgsOf<F[Name]>, []>) => Draft<{
+        result: ResultOf<F[Name]>;
+    }>;
+};
+/** The argument of each call, by name. */
+type ArgumentsOf<R extends TypeOfRules, F = FunctionsOf<R>> = {
+    readonly [Name in keyof F]: ArgsOf<F[Name]>;
+};
+
+/** Timers in the public interface: how they are scheduled, listed and reported. */
+
+/** Without `afterMs` and `atMs`, the timer is due at once. */
+interface ScheduleOptions {
+    /** Milliseconds after `Transaction.nowMs`. */
+    afterMs?: number | undefined;
+    /** Milliseconds since 1970. */
+    atMs?: number | undefined;
+    /** 1 to 256 characters. A timer with the same id is replaced. Default: a random one. */
+    id?: string | undefined;
+}
+/** A job or an action that was scheduled, and is not done yet. */
+interface Timer {
+    readonly id: string;
+    /** Of its job or action. */
+    readonly name: string;
+    readonly args: unknown;
+    /** When it is due, in milliseconds since 1970. After a failed try: when the next one is. */
+    readonly atMs: number;
+    /** `running`: a peer has begun this action. `failed`: it stays until `retry` or `delete`. */
+    readonly state: 'waiting' | 'running' | 'failed';
+    /** How many tries have failed, or are running. */
+    readonly tries: number;
+    /** Why the last try has failed. */
+    readonly error: string | undefined;
+}
+interface TimerFilter {
+    state?: Timer['state'] | undefined;
+    name?: string | undefined;
+    limit?: number | undefined;
+}
+/** The timers of the database. Reads are linearizable. Guests get `FORBIDDEN`. */
+interface Timers {
+    /** Lists the scheduled and the failed jobs and actions, the earliest first. */
+    list(filter?: TimerFilter): Promise<Timer[]>;
+    /** Reads the timer with this id. You get `undefined` if there is none. */
+    get(id: string): Promise<Timer | undefined>;
+    /**
+     * Makes a timer due now. A failed one gets ten more tries.
+     * @returns False if there is no such timer, or if it is running.
+     */
+    retry(id: string): Promise<boolean>;
+    /**
+     * Cancels a scheduled job or action, or removes a failed one.
+     * @returns False if there is no such timer. An action that has begun goes on.
+     */
+    delete(id: string): Promise<boolean>;
+    /**
+     * Keeps all peers from starting jobs and actions, until you call `resume`. Timers can still be
+     * scheduled.
+     */
+    pause(): Promise<void>;
+    /** Lets jobs and actions run again after `pause`. */
+    resume(): Promise<void>;
+    /** Tells whether jobs and actions are paused. */
+    isPaused(): Promise<boolean>;
+}
+/** The `AbortSignal` of the host, where the program has its type. So `fetch` takes it. */
+type ActionSignal = typeof globalThis extends {
+    AbortSignal: {
+        prototype: infer Signal;
+    };
+} ? Signal : AbortSignalLike;
+/** A try of a job or an action has failed on this peer. */
+interface TimerFailure {
+    type: 'timerFailed';
+    id: string;
+    name: string;
+    tries: number;
+    /** It was the last try. The timer is kept as failed. */
+    isFinal: boolean;
+    message: string;
+    /** What was thrown. */
+    cause: unknown;
+}
+
+/** What a database reports of itself: its status and its events. */
+
+/** Sizes and counters, from `db.status()`. */
+interface Status {
+    storage: {
+        /** `memory`, `opfs`, `indexeddb`, or the path of the directory. */
+        kind: string;
+        logBytes: number;
+        keys: number;
+        /** Size of keys and values. */
+        bytes: number;
+        pageBytes: number;
+        /** Size of the data file. */
+        fileBytes: number;
+        /** The part of the data file in use. The rest is reused. */
+        usedBytes: number;
+        /** Completed checkpoints. Opening the database replays the log from the last one. */
+        checkpoints: number;
+        /** The option of that name, which has no effect; `relaxed` in memory. */
+        durability: 'strict' | 'relaxed';
+    };
+    /**
+     * The page cache. `bytesMax` is `OpenOptions.cacheBytes` rounded to whole pages; `dirtyBytes` are
+     * not in the data file yet.
+     */
+    cache: {
+        bytesMax: number;
+        bytes: number;
+        dirtyBytes: number;
+        hits: number;
+        misses: number;
+        evictions: number;
+        writeBacks: number;
+        /**
+         * Bloom filters of pages outside the cache. Not part of `bytes`; at most an eighth of
+         * `bytesMax`.
+         */
+        filterBytes: number;
+        /** Page reads that a Bloom filter avoided, and those it should have avoided. */
+        readsSpared: number;
+        falsePositives: number;
+    };
+    /**
+     * Reader threads (`OpenOptions.readers`). They decline a read, and leave it to the main thread,
+     * if a page is not in memory or a write interferes.
+     */
+    readers: {
+        threads: number;
+        answered: number;
+        declined: number;
+    };
+    /** Writer threads (`OpenOptions.writers`), and the changes they applied. */
+    writers: {
+        threads: number;
+        changes: number;
+    };
+    /**
+     * Old states retained for snapshots, transactions and scans, and the disk space they take: up to
+     * the size of the data for each, and up to four times that (or 256 MiB) for all. `givenUp` counts
+     * those evicted while in use; reading them fails with `SNAPSHOT_TOO_OLD`.
+     */
+    snapshots: {
+        held: number;
+        bytes: number;
+        givenUp: number;
+    };
+    /**
+     * Past versions (`OpenOptions.history`): the oldest state that `at` can read on this peer, and
+     * their size. Undefined if none are kept. A store of 0.2 has no `bytesMax` until
+     * it is given one, and keeps all.
+     */
+    history: {
+        from: string;
+        bytes: number;
+        bytesMax?: number;
+    } | undefined;
+    /**
+     * Transactions of this handle. `committed` includes prepared ones; `aborted` counts every failed
+     * attempt; `retried` counts attempts after the first.
+     */
+    transactions: {
+        active: number;
+        committed: number;
+        aborted: number;
+        retried: number;
+    };
+    /**
+     * The replicated log holds entries `firstIndex` to `lastIndex`; older ones are only in the data
+     * file. `receivedBytes` shows the progress of a snapshot that this peer is receiving, and is
+     * otherwise undefined.
+     */
+    log: {
+        firstIndex: number;
+        lastIndex: number;
+        cachedBytes: number;
+        syncs: number;
+        records: number;
+        receivedBytes: number | undefined;
+    };
+    /** Ids of peers from closed tabs that this tab keeps running (`OpenOptions.adopt`). */
+    adopted: readonly string[];
+    /** Calls that are waiting. */
+    queues: {
+        pendingWrites: number;
+        pendingReads: number;
+        bytes: number;
+        bytesMax: number;
+    };
+    /**
+     * Locks of all transactions of the cluster, if this peer is the leader: `spans` held or
+     * requested, `waiting` requests, and totals since it became leader.
+     */
+    locks: {
+        spans: number;
+        waiting: number;
+        granted: number;
+        waited: number;
+        deadlocks: number;
+        wounds: number;
+        deaths: number;
+    };
+    /**
+     * Undecided prepared transactions of the whole database, as far as this peer knows. The limit is
+     * 1,024 transactions with 65,536 keys, 1,024 ranges and 32 MiB.
+     */
+    prepared: {
+        transactions: number;
+        keys: number;
+        bytes: number;
+    };
+    /** Network traffic. */
+    frames: {
+        sent: number;
+        received: number;
+        bytesSent: number;
+        bytesReceived: number;
+        bytesInFlight: number;
+    };
+    /** The spaces that exist (`Database.space`). The numbers above include them. */
+    spaces: readonly SpaceStatus[];
+}
+interface SpaceStatus {
+    name: readonly KeyPart[];
+    health: 'ok' | 'electing' | 'no-quorum';
+    leader: string | undefined;
+    appliedIndex: number;
+    keys: number;
+    /** Size of keys and values. */
+    bytes: number;
+}
+/** What the option `onEvent` receives. Tell the events apart by their `type`. */
+type DatabaseEvent = 
+/** The database is open. `storage` says where its data is. */
+{
+    type: 'opened';
+    storage: string;
+}
+/** The data moved here from another kind of browser storage. */
+ | {
+    type: 'moved';
+    from: string;
+    to: string;
+}
+/** What recovery found and repaired, for example an incomplete write at the end of the log. */
+ | {
+    type: 'repaired';
+    message: string;
+}
+/**
+ * The peer has paused and will resume by itself; `repaired` reports when. Watches and snapshots
+ * end. `QUOTA`: the disk is full. Until there is space, only `local` reads work. `CORRUPT`: its
+ * files are damaged, but other peers have the data. It keeps the damaged files and rejoins as a
+ * new member.
+ */
+ | {
+    type: 'paused';
+    code: 'QUOTA' | 'CORRUPT';
+    message: string;
+}
+/** This peer was too far behind and received a snapshot, up to log entry `index`. */
+ | {
+    type: 'snapshot';
+    index: number;
+}
+/**
+ * The snapshot from the leader was damaged. This peer keeps its data and asks again after 30
+ * seconds, or asks another leader.
+ */
+ | {
+    type: 'snapshotRefused';
+    message: string;
+}
+/**
+ * Browsers: this tab now runs the peer of a closed tab, so that its vote is not lost
+ * (`OpenOptions.adopt`).
+ */
+ | {
+    type: 'adopted';
+    id: string;
+}
+/**
+ * This tab has stopped running an adopted peer, and why: its tab is back, or its vote is no
+ * longer needed.
+ */
+ | {
+    type: 'returned';
+    id: string;
+    message: string;
+}
+/**
+ * Shared tabs: this storage slot has other data, from a time when each tab had a database of its
+ * own. It stays as it is, and `tabs: 'separate'` opens it.
+ */
+ | {
+    type: 'otherData';
+    slot: number;
+    message: string;
+}
+/** This peer's role has changed. */
+ | {
+    type: 'role';
+    role: ClusterStatus['role'];
+    term: number;
+}
+/** The health of the cluster has changed. */
+ | {
+    type: 'health';
+    health: Health;
+}
+/**
+ * The room has lacked these voters, and with them its quorum, for 30 seconds. Ask the user to
+ * turn those devices on, or offer `Cluster.recover`. It comes once for each outage.
+ */
+ | {
+    type: 'quorumMissing';
+    waitingFor: NonNullable<ClusterStatus['waitingFor']>;
+    message: string;
+}
+/**
+ * This peer has left, or was deleted, as the only voter, and no member could take its vote.
+ * The others take no writes until it joins again, or one of them calls `Cluster.recover`.
+ */
+ | {
+    type: 'quorumLost';
+    message: string;
+}
+/** Another device has called `Cluster.move`. Drafts wait: ask the user for the new link. */
+ | {
+    type: 'roomMoved';
+    message: string;
+}
+/** The rule `access` says something else of this user now. With `false`, drafts are refused. */
+ | {
+    type: 'access';
+    access: Access;
+}
+/** A member, its vote or its connection has changed. */
+ | {
+    type: 'member';
+    id: string;
+    change: 'joined' | 'left' | 'promoted' | 'demoted' | 'connected' | 'disconnected';
+}
+/** A connection to another peer has failed. */
+ | {
+    type: 'link';
+    id: string;
+    message: string;
+}
+/**
+ * A new `unique` index could not be completed: these two documents have the same values. Change
+ * one of them. The next `open` tries again.
+ */
+ | {
+    type: 'duplicate';
+    collection: string;
+    index: string;
+    ids: readonly [unknown, unknown];
+}
+/**
+ * Newer code has changed the schema of this collection, so calls fail with `VERSION_MISMATCH`.
+ * Ask the user to reload.
+ */
+ | {
+    type: 'outdated';
+    collection: string;
+}
+/**
+ * Two versions of HarmonyDB cannot work together. `side` says which one is old. `self`: ask the
+ * user to reload, or update this program. `other`: a reload does not help here. `peer` is the
+ * id of the other side, and undefined for another tab.
+ */
+ | {
+    type: 'peerOutdated';
+    side: 'self' | 'other';
+    peer: string | undefined;
+    message: string;
+}
+/**
+ * Browsers: a tab that shares nothing has this database open, so `openDatabase` and all calls
+ * wait. Ask the user to close or reload that tab.
+ */
+ | {
+    type: 'blocked';
+    message: string;
+}
+/** `deleteDatabase` has ended this database. Its calls fail with `CLOSED`. */
+ | {
+    type: 'deleted';
+    message: string;
+}
+/**
+ * The room's history was replaced, for example by a restore. Data that were shown may be gone,
+ * and versions from before mean nothing now. Live results follow, and watches report `resync`.
+ */
+ | {
+    type: 'replaced';
+    message: string;
+}
+/** A draft of this device was refused. It stays in `Database.drafts` until it is dismissed. */
+ | {
+    type: 'refused';
+    draft: Draft;
+}
+/** `timerFailed`: a try of a job or an action has failed on this peer. */
+ | TimerFailure
+/** A signalling server is up or down. */
+ | {
+    type: 'signaling';
+    state: 'open' | 'down';
+    message: string;
+}
+/**
+ * Something has failed outside of any call. `STORAGE_LOST` and `CORRUPT` end the peer, unless
+ * they are about the witness.
+ */
+ | {
+    type: 'error';
+    error: HarmonyError;
+};
+
+declare const deadlockPolicies: readonly ['detect', 'wound-wait', 'wait-die'];
+type DeadlockPolicy = (typeof deadlockPolicies)[number];
+
+/** Options of transactions, and prepared transactions, in the public interface. */
+
+/**
+ * - `serializable` (default): as if transactions ran one at a time, in real-time order.
+ * - `snapshot`: reads one consistent state, and conflicts with concurrent writes to the same keys.
+ *   Two transactions that read the same data and write different keys may both commit (write skew).
+ * - `read-committed`: each read sees the newest committed data, which may change before the commit
+ *   (lost update).
+ */
+type Isolation = 'serializable' | 'snapshot' | 'read-committed';
+/** The options of `db.transaction` and `db.begin`. */
+interface TransactionOptions {
+    /** The isolation level. Default: `serializable`. */
+    isolation?: Isolation | undefined;
+    /**
+     * - `optimistic` (default): locks only what it reads with `forUpdate`, and checks for conflicts
+     *   when it commits.
+     * - `pessimistic`: locks everything it reads (shared) and writes (exclusive), so it waits for
+     *   other locking transactions instead of conflicting with them. Transactions that take no locks
+     *   do not wait, and can still cause a conflict.
+     */
+    locking?: 'optimistic' | 'pessimistic' | undefined;
+    /**
+     * What to do when transactions wait for each other's locks. Use the same policy throughout a
+     * database. Default: `detect`.
+     */
+    deadlocks?: DeadlockPolicy | undefined;
+    /**
+     * Makes writes in this transaction fail with `READ_ONLY`. Not needed for speed: a transaction
+     * without writes never goes through the log.
+     */
+    readOnly?: boolean | undefined;
+    /** How often to retry after a conflict. Default: 30. */
+    retries?: number | undefined;
+    /** For all attempts together. Default: 10,000. */
+    timeoutMs?: number | undefined;
+    /**
+     * Transactions with the same idempotency key take effect once. An attempt with an unknown outcome
+     * is retried automatically. A repeated call runs its function on data that already has the effect
+     * of the first one, so let the function recognise that.
+     */
+    idempotencyKey?: string | undefined;
+    /** An `AbortSignal` that cancels the call. */
+    signal?: AbortSignalLike | undefined;
+}
+interface PrepareOptions {
+    /**
+     * The name to commit or roll back by, 1 to 256 characters. An id that is in use or was decided
+     * recently fails with `EXISTS`. Default: a random id; if you abort the call, only `prepared.list`
+     * can tell you which.
+     */
+    id?: string | undefined;
+    /**
+     * Rolls the transaction back if it is undecided after this time, or later: a new leader, or a
+     * lone peer that restarts, starts counting again. 1 ms to a day. Default: 60,000.
+     */
+    holdMs?: number | undefined;
+}
+interface Prepared {
+    id: string;
+    holdMs: number;
+}
+interface PreparedTransaction {
+    id: string;
+    /** How many keys it writes. */
+    keys: number;
+    /**
+     * Milliseconds since 1970 by the clock of the leader at that time, for display. The transaction
+     * is rolled back `holdMs` later or after that: see `PrepareOptions.holdMs`.
+     */
+    preparedAtMs: number;
+    holdMs: number;
+}
+interface CallOptions {
+    /** An `AbortSignal` that cancels the call. */
+    signal?: AbortSignalLike | undefined;
+    /** How long the call may take, in milliseconds. Default: 10,000. */
+    timeoutMs?: number | undefined;
+}
+type DecideOptions = CallOptions;
+/**
+ * Prepared transactions of the whole database. The first decision counts, including a rollback by
+ * timeout; the newest 4,096 decisions are remembered.
+ */
+interface PreparedTransactions {
+    /** Lists the prepared transactions that still wait for a decision. */
+    list(options?: DecideOptions): Promise<PreparedTransaction[]>;
+    /** Commits a prepared transaction, which makes its writes visible. */
+    commit(id: string, options?: DecideOptions): Promise<Committed>;
+    /** Rolls a prepared transaction back, and discards its writes. */
+    rollback(id: string, options?: DecideOptions): Promise<void>;
+}
+
+/** Watches in the public interface: their options, and the batches that they deliver. */
+
+/** The options of `db.watch`. */
+interface WatchOptions {
+    /**
+     * A version from an earlier batch or read, of any handle. The watch starts with the first commit
+     * after it.
+     */
+    since?: string | undefined;
+    /** An `AbortSignal` that ends the watch. */
+    signal?: AbortSignalLike | undefined;
+}
+/**
+ * What one commit changed in the watched keys: the last write to each key. With `resync: true`,
+ * changes up to `version` may be missing because this peer's log no longer has them. Read the data
+ * again; later batches continue from `version`.
+ */
+interface WatchBatch<V = unknown> {
+    version: string;
+    events: WatchEvent<V>[];
+    resync: boolean;
+    /** For a transaction that has changed several spaces: the same id in each of them. */
+    transaction?: string;
+}
+type WatchEvent<V = unknown> = {
+    type: 'put';
+    key: readonly KeyPart[];
+    value: V;
+    version: string;
+}
+/** The key may have been absent already. */
+ | {
+    type: 'delete';
+    key: readonly KeyPart[];
+    value?: undefined;
+    version: string;
+};
+
+/**
+ * The public types. Names and shapes are a contract with users, who read these comments in their
+ * editor.
+ */
+
+/** One state of the database, with its documents. It can only be read. */
+interface LiveState<C = NoNames> extends Reader {
+    readonly collections: CollectionReaders<C>;
+}
+/**
+ * A consistent, read-only view of the database. It expires ten minutes after its last use
+ * (`SNAPSHOT_TOO_OLD`). Close it early: until then, data deleted meanwhile still takes disk space.
+ */
+interface Snapshot<C = NoNames> extends LiveState<C>, AsyncDisposable {
+    /** The version of the newest commit in the snapshot. */
+    readonly version: string;
+    /** Releases the snapshot, and the disk space that it holds. */
+    close(): Promise<void>;
+}
+/** One change of a key. A deletion has no `value`. */
+interface PastVersion<V = unknown> {
+    version: string;
+    value?: V;
+}
+/**
+ * The `tx` of a transaction, a mutator or a job. Its writes are committed together, or not at all.
+ * Reads see the transaction's own writes, and a scan those from before it began. Their version is
+ * all zeros until the commit.
+ */
+interface Transaction<C = NoNames> extends Reader {
+    /** The user who has called this function on a host. Everywhere else its `id` is `member`. */
+    readonly who: Who;
+    /** Reads the value of a key. You get `undefined` if the key does not exist. */
+    get<V = unknown>(key: Key, options?: ReadOptions & LockOption): Promise<V | undefined>;
+    /** Reads a key together with its version. You get `undefined` if the key does not exist. */
+    getEntry<V = unknown>(key: Key, options?: ReadOptions & LockOption): Promise<Entry<V> | undefined>;
+    /** Reads the values of several keys, in the order of the keys. */
+    getMany<V = unknown>(keys: readonly Key[], options?: ReadOptions & LockOption): Promise<(V | undefined)[]>;
+    /** Reads a range of keys in order. */
+    scan<V = unknown>(range?: Range, options?: ScanOptions & LockOption): Scan<V>;
+    /** Stores a value under a key when the transaction commits. */
+    put(key: Key, value: unknown): void;
+    /** Deletes a key when the transaction commits. */
+    delete(key: Key): void;
+    /**
+     * Adds to the number under a key when the transaction commits. That causes no conflict, unless
+     * the transaction also reads the key. A bound refuses the commit with `BOUND`.
+     */
+    add(key: Key, delta: number | bigint, bounds?: Bounds): void;
+    /** This peer's time in milliseconds since 1970. It stays the same throughout one attempt. */
+    readonly nowMs: number;
+    /**
+     * Schedules a background job or an action, and returns the id of its timer. The name is one of
+     * the options `jobs` and `actions`. The timer is set only if the transaction commits.
+     * @example
+     * ```ts
+     * await db.transaction(tx => {
+     *   tx.schedule('remind', { task: 'milk' }, { afterMs: 3_600_000 })
+     * })
+     * ```
+     */
+    schedule(name: string, args?: unknown, options?: ScheduleOptions): string;
+    /** Cancels the timer with this id, if there is one. */
+    unschedule(id: string): void;
+    /**
+     * Returns the same transaction for another space. What it does in several spaces is committed
+     * together, or not at all.
+     */
+    in(space: KeySpace): Transaction<C>;
+    /**
+     * Reads and writes documents in this transaction: each name is a {@link TransactionCollection}.
+     */
+    readonly collections: TransactionCollections<C>;
+    /** Cancels the transaction by throwing, so that nothing is written. */
+    abort(reason?: unknown): never;
+}
+/**
+ * A transaction that you end with `commit`, `prepare` or `rollback`. It rolls back when it is
+ * disposed of unfinished, or after `timeoutMs`.
+ */
+interface OpenTransaction<C = NoNames> extends Transaction<C>, AsyncDisposable {
+    /** Saves all writes of the transaction. After a `CONFLICT`, begin a new one and try again. */
+    commit(): Promise<Committed>;
+    /**
+     * Runs the first phase of a two-phase commit. Checks for conflicts like `commit`, then keeps the
+     * writes pending until `Database.prepared` commits or rolls them back, on any peer and even after
+     * restarts. Until then the writes are invisible, and other writes to the keys it writes or
+     * depends on fail with a retryable `CONFLICT`.
+     */
+    prepare(options?: PrepareOptions): Promise<Prepared>;
+    /** Ends the transaction, and discards its writes. */
+    rollback(): Promise<void>;
+}
+/** A range of a space. Default: of the database itself. */
+type SpaceRange = Range & {
+    readonly space?: KeySpace;
+};
+/** The options of `db.watchAll`. */
+interface WatchAllOptions {
+    /** A version for each range, in the same order: `versions` of an earlier batch. */
+    since?: readonly string[] | undefined;
+    /** Delivers all watched parts of a transaction together. */
+    whole?: boolean | undefined;
+    /** An `AbortSignal` that ends the watch. */
+    signal?: AbortSignalLike | undefined;
+}
+/** What one commit changed in the watched ranges of one space. `version` is that of this space. */
+interface SpaceBatch<V = unknown> extends WatchBatch<V> {
+    /** The object that the range named, or the database. */
+    space: KeySpace;
+    /** Pass them as `since` to continue after this batch, or after those that came with it. */
+    versions: readonly string[];
+}
+/** What the database itself and each of its spaces have. */
+interface KeySpace<C = NoNames> extends Reader {
+    /**
+     * Stores a value under a key, replacing any value that is there. It resolves once the write is on
+     * disk: in a shared database, on the disks of a majority of the voters.
+     * @example
+     * ```ts
+     * await db.put(['user', 1], { name: 'Ada', joined: new Date() })
+     * ```
+     */
+    put(key: Key, value: unknown, options?: WriteOptions): Promise<Committed>;
+    /**
+     * Deletes a key and its value. It is no error if the key does not exist.
+     * @example
+     * ```ts
+     * await db.delete(['user', 1])
+     * ```
+     */
+    delete(key: Key, options?: WriteOptions): Promise<Committed>;
+    /**
+     * Increments the number under a key atomically, and returns the sum as `value`. Pass a safe
+     * integer, which may be negative. A missing key counts as zero. Callers never conflict with each
+     * other. Fails with `BOUND` if the sum would cross `min` or `max`.
+     * @example
+     * ```ts
+     * await db.put('stock', 3)
+     * const { value } = await db.add('stock', -1, { min: 0 })
+     * console.log(value) // 2
+     * ```
+     */
+    add(key: Key, delta: number, options?: AddOptions): Promise<Added>;
+    /** Increments the number under a key by a bigint, and returns the sum as a bigint. */
+    add(key: Key, delta: bigint, options?: AddOptions): Promise<Added<bigint>>;
+    /** Increments the number under a key by a safe integer or a bigint, and returns the sum. */
+    add(key: Key, delta: number | bigint, options?: AddOptions): Promise<Added<number | bigint>>;
+    /**
+     * Writes several keys atomically: all of them in order, or none. Fails with `CONFLICT` if a check
+     * does not hold.
+     * @example
+     * ```ts
+     * await db.batch([
+     *   { type: 'put', key: ['order', 1], value: 'lamp' },
+     *   { type: 'delete', key: 'cart' },
+     * ])
+     * ```
+     */
+    batch(ops: readonly (Op | AddOp)[], options?: WriteOptions & {
+        check?: readonly Check[];
+    }): Promise<Committed>;
+    /**
+     * Runs your function as a transaction, and commits all its writes or none. After a conflict `fn`
+     * runs again, so it should have no side effects. If `fn` throws, nothing is written.
+     * @example
+     * ```ts
+     * await db.transaction(async tx => {
+     *   const task = await tx.collections.tasks.update('milk', { done: true })
+     *   tx.put('lastDone', task.title)
+     * })
+     * ```
+     */
+    transaction<T>(fn: (tx: Transaction<C>) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
+    /** Starts a transaction that you commit or roll back yourself. It is not retried on conflict. */
+    begin(options?: TransactionOptions): Promise<OpenTransaction<C>>;
+    /**
+     * Streams the changes to a range or a list of keys. You get each commit once and in order, from
+     * now on or after the version `since`. Slow consumers are never dropped: they read from the log
+     * at their own pace. Invalid arguments reject in the iteration.
+     * @example
+     * ```ts
+     * const { version } = await db.put(['user', 1], 'Ada')
+     * await db.put(['user', 2], 'Bob')
+     * for await (const { events } of db.watch({ prefix: 'user' }, { since: version })) {
+     *   console.log(events[0]?.value) // Bob
+     *   break
+     * }
+     * ```
+     */
+    watch<V = unknown>(target: Range | readonly Key[], options?: WatchOptions): AsyncIterableIterator<WatchBatch<V>>;
+    /**
+     * Turns a function that reads into a live query, whose result updates automatically. `read` runs
+     * now, and again after every commit that changes something that it has read. `key` says which
+     * function this is, with all values that it uses: equal keys share one result. Works without a
+     * connection.
+     * @example
+     * ```ts
+     * const progress = db.live(['progress'], async ({ collections: { tasks } }) => ({
+     *   done: await tasks.count({ where: { done: true } }),
+     *   all: await tasks.count(),
+     * }))
+     * console.log(await progress.ready) // { done: 1, all: 2 }
+     * ```
+     */
+    live<T>(key: readonly unknown[], read: (state: LiveState<C>) => T | Promise<T>): Live<T>;
+    /**
+     * Takes a read-only snapshot, which later writes do not change. It has the newest state, or an
+     * older one if `consistency` allows it. Close it when you are done.
+     */
+    snapshot(options?: ReadOptions): Promise<Snapshot<C>>;
+    /**
+     * Reads the database as it was at an earlier version, for example that of a `put`. Needs
+     * `OpenOptions.history`. Nothing is retained for the reader: it works, and its cursors continue,
+     * until the state is older than `status().history.from`. Then reads fail with `SNAPSHOT_TOO_OLD`.
+     */
+    at(version: string): Promise<LiveState<C>>;
+    /**
+     * Lists the past values of a key, the newest first. It goes as far back as the option `history`
+     * keeps them.
+     */
+    history<V = unknown>(key: Key, options?: ReadOptions): AsyncIterableIterator<PastVersion<V>>;
+    /**
+     * Reads a key synchronously from memory, with `local` consistency. Returns the entry, or `null`
+     * if the key does not exist. You get `undefined` if the key is not cached, or during a write: use
+     * `get` then. In browsers this needs a cross-origin isolated page.
+     */
+    peek<V = unknown>(key: Key): Entry<V> | null | undefined;
+    /**
+     * Streams a backup of all data, which you can restore with `import`. `Database.export` includes
+     * all spaces, as they are at one moment; `Space.export` has that space alone. Memory stays small,
+     * and others can write meanwhile. Reading the stream fails with `SNAPSHOT_TOO_OLD` if it pauses
+     * for ten minutes.
+     * @example
+     * ```ts
+     * const backup = await new Response(db.export()).blob()
+     * await db.import(backup, { replace: true })
+     * ```
+     */
+    export(options?: ExportOptions): ExportStream;
+    /**
+     * Restores a backup from `export`, in either format, also compressed by gzip. The database must
+     * be empty (`EXISTS`), unless you pass `replace`. With it, the import is all or nothing. Without
+     * it, import the same file again after an interruption: it continues.
+     */
+    import(file: ImportSource, options?: ImportOptions): Promise<void>;
+    /** Lists, commits and rolls back prepared transactions (see `OpenTransaction.prepare`). */
+    readonly prepared: PreparedTransactions;
+    /**
+     * Reads and writes your documents. It has a {@link Collection} for each name in the option
+     * `collections`.
+     * @example
+     * ```ts
+     * const { tasks } = db.collections
+     * console.log(await tasks.count()) // 2
+     * ```
+     */
+    readonly collections: Collections<C>;
+}
+/**
+ * A part of the database with a log and a leader of its own, so that it works while another part is
+ * busy. It exists from its first write until `drop`.
+ */
+interface Space<C = NoNames> extends KeySpace<C> {
+    readonly name: readonly KeyPart[];
+    /**
+     * Deletes the space and everything in it. Does nothing if it does not exist. A later write
+     * creates a new, empty space with this name.
+     */
+    drop(options?: CallOptions): Promise<void>;
+}
+/** An open database: the `db` that `openDatabase` gives you. */
+interface Database<C = NoNames, M = NoNames, Calls = UntypedCalls> extends KeySpace<C>, AsyncDisposable {
+    /**
+     * Returns a space: a part of the database with a replicated log of its own. Most apps need none,
+     * and separate their data by collections or key prefixes.
+     *
+     * The name is a key of up to 1,000 bytes. The first write creates the space; until then, reads
+     * find nothing. There can be 64 spaces.
+     */
+    space(name: Key): Space<C>;
+    /** Lists all spaces, sorted by name. */
+    spaces(options?: CallOptions): Promise<Space<C>[]>;
+    /**
+     * Streams the changes in several spaces, and keeps transactions together. Each list has one
+     * commit, or all watched parts of a transaction.
+     */
+    watchAll<V = unknown>(ranges: readonly SpaceRange[], options: WatchAllOptions & {
+        whole: true;
+    }): AsyncIterableIterator<SpaceBatch<V>[]>;
+    /**
+     * Streams the changes in several spaces, each as `watch` does. Between spaces there is no order.
+     */
+    watchAll<V = unknown>(ranges: readonly SpaceRange[], options?: WatchAllOptions & {
+        whole?: false;
+    }): AsyncIterableIterator<SpaceBatch<V>>;
+    /** Shares the database with other devices, and tells you the state of the connection. */
+    readonly cluster: Cluster;
+    /** Tells you who is online, and passes messages between their tabs. Nothing of it is stored. */
+    readonly presence: Presence;
+    /** Lists, retries and cancels the background jobs and actions that `tx.schedule` has set. */
+    readonly timers: Timers;
+    /**
+     * Calls one of your `mutators` as an optimistic write, which also works offline. The call
+     * survives restarts, is committed as soon as that is possible, and takes effect once. Needs the
+     * option `mutators`, except in a room of a host.
+     * @example
+     * ```ts
+     * import { openDatabase, type Transaction } from 'harmonydb'
+     *
+     * const buy = (tx: Transaction, item: string) => tx.add(['sold', item], 1)
+     * const db = await openDatabase({ name: 'shop', mutators: { buy } })
+     * await db.mutate.buy('lamp').committed
+     * console.log(await db.get(['sold', 'lamp'])) // 1
+     * ```
+     */
+    readonly mutate: Mutate<M>;
+    /**
+     * Writes documents optimistically, also while you are offline. Live queries show the change
+     * immediately. It is stored on this device as a draft (a pending write), and committed
+     * automatically as soon as that is possible.
+     *
+     * It has a {@link DraftCollection} for each collection. Needs the option `offline` or `mutators`,
+     * except in a room of a host.
+     * @example
+     * ```ts
+     * const draft = db.draft.tasks.update('milk', { done: true })
+     * await draft.committed // only if you need to know that it is final
+     * ```
+     */
+    readonly draft: DraftCollections<C>;
+    /**
+     * Calls a server function, one of the `calls` in your rules, and resolves with its result. It
+     * runs now or never: without a connection it fails with `TIMEOUT`. Only for guests of a host.
+     */
+    readonly call: Calls;
+    /**
+     * Lists the pending and the refused writes of this device, in order, as a live query.
+     * @example
+     * ```ts
+     * const unsubscribe = db.drafts.subscribe((drafts = []) => {
+     *   const refused = drafts.filter(draft => draft.state === 'refused')
+     *   for (const draft of refused) console.warn(draft.reason)
+     * })
+     * ```
+     */
+    readonly drafts: Live<readonly Draft[]>;
+    /**
+     * Returns the pending write behind a document of a live query, or `undefined` if the document is
+     * committed. Use it to mark rows that are not synced yet.
+     */
+    draftOf(document: unknown): Draft | undefined;
+    /**
+     * Returns the sizes and counters of this device's copy, summed over all spaces. For the state of
+     * the connection, use `db.cluster.status()`.
+     */
+    status(): Status;
+    /**
+     * Shrinks the data file now, and returns the disk space of deleted data to the operating system.
+     * Without it, the database reuses that space itself. Reads and writes continue meanwhile. The
+     * result counts the data file, not the log.
+     */
+    compact(): Promise<{
+        bytesBefore: number;
+        bytesAfter: number;
+    }>;
+    /**
+     * Closes the database. Calls that are under way fail with `CLOSED`. It lets other members take
+     * over, and writes a checkpoint for a quick next start. If your program ends without it, no
+     * acknowledged write is lost. `await using` calls it for you.
+     */
+    close(): Promise<void>;
+}
+/**
+ * A named function that changes the database: see `OpenOptions.mutators`. It reads and writes only
+ * through `tx`, and may run several times. What it throws refuses the draft. For guests, the host
+ * runs the function of the same name in its rules (`Rules.calls`).
+ */
+type Mutator<A = never, C = NoNames> = (tx: Transaction<C>, args: A) => unknown;
+/** @typeParam M The type of each mutator's argument, by name. */
+type Mutators<M, C = NoNames> = {
+    readonly [Name in keyof M]: Mutator<M[Name], C>;
+};
+type Mutate<M> = {
+    readonly [Name in keyof M]: (...args: Arguments<M[Name]>) => Draft;
+};
+type Arguments<A> = unknown extends A ? [] : [args: A];
+/**
+ * Runs in a transaction when its timer is due, and takes effect once. It may run several times, so
+ * it reads and writes only through `tx`. If it throws, it is tried again later.
+ */
+type Job<A = never, C = NoNames> = (tx: Transaction<C>, args: A) => unknown;
+/** Acts on the outside world when its timer is due, at least once. If it throws, it runs again. */
+type Action<A = never, C = NoNames> = (args: A, context: ActionContext<C>) => unknown;
+interface ActionContext<C = NoNames> {
+    /** The same in each try, and new with each `schedule`. Pass it on as an idempotency key. */
+    readonly id: string;
+    /** Fires when the database closes, and after ten minutes. */
+    readonly signal: ActionSignal;
+    /** 1 in the first try. */
+    readonly tries: number;
+    readonly db: Database<C>;
+    /** The name of the room, if the database is in one. */
+    readonly room: string | undefined;
+}
+/** `NoInfer`, also for compilers that lack it: `collections` alone say what `C` is. */
+type Known<C> = [C][C extends unknown ? 0 : never];
+/** The code that timers run, by the names that `Transaction.schedule` takes. */
+interface TimerCode<C = NoNames> {
+    /**
+     * Background jobs by name: transactions that `tx.schedule` runs later. A timer whose name this
+     * code lacks waits for a peer that has it.
+     */
+    jobs?: Readonly<Record<string, Job<never, Known<C>>>> | undefined;
+    /** Background work with side effects, such as sending mail, by name. Each runs at least once. */
+    actions?: Readonly<Record<string, Action<never, Known<C>>>> | undefined;
+}
+/**
+ * A `CryptoKey` of WebCrypto, as far as it is looked at. Not every project has the type of that
+ * name.
+ */
+interface EncryptionKey {
+    readonly algorithm: {
+        readonly name: string;
+    };
+    readonly usages: readonly string[];
+}
+/** The options of `openDatabase`. Only `name` is required. */
+interface OpenOptions<C extends CollectionDefinitions = CollectionDefinitions, M = Readonly<Record<string, never>>> extends TimerCode<C> {
+    /** The name of the database, 1 to 512 characters. It is never taken as a path. */
+    name: string;
+    /** Documents with a schema and indexes, by name: `db.collections.NAME`. */
+    collections?: (C & Referring<C>) | undefined;
+    /**
+     * Where the data is stored. Default: `auto`. Browsers: `auto` uses the origin private file system
+     * where it works, otherwise IndexedDB. Existing data moves to the storage you choose. Node.js:
+     * `auto` uses the directory `<name>.harmony`; `{ dir }` names another. `memory`: nothing is
+     * stored.
+     */
+    storage?: 'auto' | 'opfs' | 'indexeddb' | 'memory' | {
+        dir: string;
+    } | undefined;
+    /**
+     * Browsers. `shared`: all tabs of this origin use one database, stored once and with one vote.
+     * `separate`: each tab is a peer with data of its own. Default: `shared` for `openDatabase`,
+     * `separate` for `open`. Node.js ignores it.
+     */
+    tabs?: 'shared' | 'separate' | undefined;
+    /**
+     * Browsers: where the database runs. `auto`: in a dedicated worker. `false`: on this thread. A
+     * function: in the worker that it returns, for bundlers and strict content security policies. A
+     * `URL` of the file `harmonydb/worker`: as `auto`, but the browser can keep the compiled code.
+     */
+    worker?: 'auto' | false | {
+        readonly href: string;
+    } | (() => unknown) | undefined;
+    /**
+     * The most memory for the page cache in bytes, at least 1 MiB. The data may be much larger.
+     * Default in Node.js: an eighth of the memory of the machine or container, from 64 MiB to 1 GiB.
+     * Browsers: 32 to 256 MiB.
+     */
+    cacheBytes?: number | undefined;
+    /**
+     * Has no effect: every write is synced before it is acknowledged. `status` repeats the value.
+     * Default: `strict`.
+     */
+    durability?: 'strict' | 'relaxed' | undefined;
+    /**
+     * Browsers: keeps the peers of closed or crashed tabs of this browser profile running in this tab
+     * while it is in their room. A tab that reopens gets its storage back. Default: true.
+     */
+    adopt?: boolean | undefined;
+    /**
+     * Browsers: asks for persistent storage, which the browser does not evict when space runs out.
+     * Default: true, except in Firefox, which would show a permission prompt. There, call
+     * `navigator.storage.persist()` when your users will expect it.
+     */
+    persist?: boolean | undefined;
+    /**
+     * Node.js: threads for large `getMany` calls and long scans of cached data, 0 to 16. Default: 0.
+     * They share the page cache; each takes a few more megabytes.
+     */
+    readers?: number | undefined;
+    /**
+     * Node.js: threads that help with batches of 4,000 or more changes, 0 to 16. Default: 0. Worth
+     * trying if such batches are frequent and cores are idle. If one crashes during a batch, the
+     * database stops with `STORAGE_LOST`; open it again. They do not help in a database with
+     * `history`.
+     */
+    writers?: number | undefined;
+    /**
+     * Keeps past versions on this peer, for `at` and `history`, in up to `bytes` of disk space
+     * (default: 256 MiB, at least 1 MiB). The oldest are deleted first. `false` deletes them all.
+     * Without this option, the database keeps the setting that it was last opened with.
+     */
+    history?: false | {
+        readonly bytes?: number | undefined;
+    } | undefined;
+    /**
+     * Lets the leader answer linearizable reads without asking the other voters, for a fraction of a
+     * second after hearing from them. Correct as long as no voter's clock runs more than `driftMax`
+     * times as fast as the leader's (1 to 4, default 2). Default: false, which trusts no clock.
+     */
+    leaseReads?: boolean | {
+        readonly driftMax?: number | undefined;
+    } | undefined;
+    /**
+     * Holds the room's level (`ClusterStatus.level`) down during a rollout, so that a rollback stays
+     * possible. Calls of this peer that need a higher level fail with `VERSION_MISMATCH`. While it
+     * votes, so do those of all peers. Default: the level rises when a feature needs it.
+     */
+    levelMax?: number | undefined;
+    /**
+     * Encrypts what this peer stores. A `CryptoKey` for HKDF, made from 32 random bytes or more:
+     * `crypto.subtle.importKey('raw', secret, 'HKDF', false, ['deriveBits'])`. The database opens
+     * only with the same key again. Other members of a room do not need it.
+     */
+    encryptionKey?: EncryptionKey | undefined;
+    /**
+     * Connects to a room (a shared database) right after opening. Pass a link from `cluster.share`,
+     * the options of `cluster.join`, `{ host, room, token }` for a room on your server, or
+     * `{ guest, token }` to read from a peer as a guest.
+     */
+    cluster?: string | LinkJoinOptions | JoinOptions | GuestOptions | HostedOptions | undefined;
+    /**
+     * Functions for `Database.mutate`, by name. A name keeps its meaning as long as any device may
+     * have drafts with it. With mutators, a new peer waits for its room (`cluster`) instead of
+     * creating one, unless `bootstrap` is `true`.
+     */
+    mutators?: Mutators<M, C> | undefined;
+    /**
+     * Keeps your app working while it cannot reach a majority of the voters. `db.draft` takes its
+     * writes, and reads that name no `consistency` use the data of this device meanwhile. A new peer
+     * waits for its room, as with `mutators`. Default: false.
+     */
+    offline?: boolean | undefined;
+    /** Called for each event, the first ones before `open` resolves. */
+    onEvent?: ((event: DatabaseEvent) => void) | undefined;
+}
+/** A database whose calls and collections are those of the rules: `DatabaseOf<typeof rules>`. */
+type DatabaseOf<R extends TypeOfRules> = TypeOfRules extends R ? Database<CollectionDefinitions, unknown> : Database<CollectionsOf<R>, NoNames, CallsOf<R>> & {
+    readonly mutate: DraftsOf<R>;
+};
+/** The options of `openDatabase<typeof rules>`. */
+interface OpenOptionsOf<R extends TypeOfRules> extends Omit<OpenOptions, 'collections' | 'mutators'> {
+    cluster: GuestOptions | HostedOptions;
+    /** Those of the rules. `db.collections` needs them. */
+    collections?: CollectionsOf<R> | undefined;
+    /** Previews: what live results show of a draft until the host has run it. Each is optional. */
+    mutators?: Partial<Mutators<ArgumentsOf<R>, CollectionsOf<R>>> | undefined;
+}
+
+/** What guests may cost a host (`Rules.guests.limits`). */
+/** All of them are positive numbers. Behind a reverse proxy all guests share one address. */
+interface GuestLimits {
+    /** Requests of one guest, on average and in a burst. */
+    readonly requestsPerSecond: number;
+    readonly requestsBurst: number;
+    /** Size of a message of a guest. */
+    readonly messageBytes: number;
+    /** What is sent to one guest, on average and in a burst. */
+    readonly bytesPerSecond: number;
+    readonly bytesBurst: number;
+    /** Writes of one guest, on average and in a burst. */
+    readonly writesPerSecond: number;
+    readonly writesBurst: number;
+    /** Size of a value that a guest writes. */
+    readonly valueBytes: number;
+    readonly bytesPerDay: number;
+    readonly watches: number;
+    /** Snapshots that one guest holds at a time, and for how long. */
+    readonly snapshots: number;
+    readonly snapshotMs: number;
+    /** Reads of a rule, and its time. */
+    readonly ruleReads: number;
+    readonly ruleMs: number;
+    /** How long rules, functions and schemas may compute for one guest, on average and in a burst. */
+    readonly busyMsPerSecond: number;
+    readonly busyMsBurst: number;
+    readonly links: number;
+    readonly linksPerAddress: number;
+    readonly handshakesPerSecond: number;
+    /** Memory for the messages of all guests. */
+    readonly memoryBytes: number;
+    /** Writes of all guests at a time. */
+    readonly writesInFlight: number;
+    /** How long guests may keep the event loop busy before peers have their turn. */
+    readonly turnMs: number;
+}
+declare const memberDefaults: {
+    requestsPerSecond: number;
+    requestsBurst: number;
+    messageBytes: number;
+    bytesPerSecond: number;
+    bytesBurst: number;
+    writesPerSecond: number;
+    writesBurst: number;
+    valueBytes: number;
+    bytesPerDay: number;
+    watches: number;
+    snapshots: number;
+    busyMsPerSecond: number;
+    busyMsBurst: number;
+};
+/** What one member may cost (`Rules.members.limits`). The other limits are those of the host. */
+type MemberLimits = Pick<GuestLimits, keyof typeof memberDefaults>;
+
+/** The rules of an app for its guests, as `rules.js` exports them. */
+
+/** An operation that a guest asks for. */
+interface Change {
+    readonly type: 'put' | 'delete';
+    /** For a document: its id. */
+    readonly key: readonly KeyPart[];
+    /** `undefined` for a deletion. A document is valid. */
+    readonly value: unknown;
+    /** The document before the write, if there is one. Only for documents. */
+    readonly before?: unknown;
+    /** The name of the document's collection. Only for documents. */
+    readonly collection?: string;
+    /** All operations of the same write. A rule that reads this must add them to what it counts. */
+    readonly all: readonly Omit<Change, 'all'>[];
+}
+/** What a rule reads: one state, with the collections of the rules. */
+interface RuleState extends Reader {
+    readonly collections: Readonly<Record<string, RuleCollection>>;
+}
+type RuleCollection = CollectionReader<Readonly<Record<string, unknown>>, KeyPart, object> & {
+    total(name: string, values?: readonly unknown[]): Promise<number | bigint>;
+};
+/** Reads the state before the write. */
+interface RuleRead extends RuleState {
+    /** Reads the value that a key would have after the write. */
+    after<V = unknown>(key: Key): Promise<V | undefined>;
+}
+/** Decides who may write the documents of a collection, or the keys with a prefix. */
+interface WriteRule {
+    /** Of all rules whose prefix a key has, the one with the longest prefix decides. */
+    readonly prefix?: Key;
+    /** In place of `prefix`: the rule decides about the documents of this collection. */
+    readonly collection?: string;
+    /**
+     * Refuses new `references` to documents that the guest may not read: `true` in all fields, or in
+     * those that are named. Only with `collection`.
+     */
+    readonly readableReferences?: boolean | readonly string[];
+    /**
+     * Returns `true` to allow the change, or the reason against it. What it reads must still be so
+     * when the write takes effect; otherwise it runs again. With an async schema, it also runs again
+     * after its first look at a sent document, when that has been validated.
+     */
+    readonly allow: (who: Who, change: Change, read: RuleRead) => unknown;
+}
+/**
+ * Documents that a guest may read, by collection: `true` for all of them, or the first values of an
+ * index, such as `{ orders: { byOwner: [who.id] } }`. `totals` opens totals without their
+ * documents: `{ bookings: { totals: { taken: true } } }`, or with the first values of their groups.
+ */
+type ReadScope = Readonly<Record<string, true | Readonly<Record<string, readonly unknown[] | OpenTotals>>>>;
+type OpenTotals = Readonly<Record<string, boolean | readonly unknown[]>>;
+type Readable = readonly (Key | ReadScope)[] | ReadScope;
+/** What the rule `presence` returns. `{ claims }` is `true`, and shows these claims to all tabs. */
+type PresenceVerdict = boolean | undefined | {
+    readonly claims: Readonly<Record<string, unknown>>;
+};
+type PresenceDecider<W, R> = (who: W, read: R, access: 'member' | 'guest') => PresenceVerdict | Promise<PresenceVerdict>;
+/** A login server whose tokens (JWT) are accepted. */
+interface Login {
+    /** `iss` of its tokens. */
+    readonly issuer: string;
+    /** `aud` of its tokens, or `azp` or `client_id` of those that have no `aud`. */
+    readonly audience: string;
+    /**
+     * The clients whose tokens are accepted, beside `audience`. A token that names another client in
+     * `azp`, `client_id`, `cid` or `appid` is refused. Default: any client, if `aud` fits.
+     */
+    readonly authorizedParties?: readonly string[];
+    /** The address of its keys (JWKS), or the keys. */
+    readonly jwks: string | {
+        readonly keys: readonly object[];
+    };
+}
+/** The permissions and server functions of an app: the argument of `defineRules`. */
+interface Rules {
+    /** A positive whole number. Increase it with each change of the rules. */
+    readonly version: number;
+    /**
+     * Says what a user is in this room. A `member` has a copy of all data, whatever `read`
+     * says. `false` refuses everything. What it reads is watched, as for `read`. Default: `guest`.
+     */
+    readonly access?: (who: Who, read: RuleState) => Access | Promise<Access>;
+    /**
+     * Returns the key prefixes that this guest may read, at most 256, and documents (`ReadScope`).
+     * Everything else is unauthorized. What it reads with `read` is watched: when that changes, it
+     * runs again.
+     */
+    readonly read?: (who: Who, read: RuleState) => Readable | Promise<Readable>;
+    /**
+     * By name. What no rule covers is forbidden to guests, and left to `members.write` for members.
+     */
+    readonly write?: Readonly<Record<string, WriteRule>>;
+    /**
+     * Says whether this user takes part in `db.presence`. Without it, or if it returns `undefined`,
+     * members do and guests do not. Others see `who.id`, and only the claims that it returns. What it
+     * reads is watched, as for `read`.
+     */
+    readonly presence?: boolean | PresenceDecider<Who, RuleState>;
+    /** The collections of the app that guests use, or the functions in `calls`. */
+    readonly collections?: CollectionDefinitions;
+    /**
+     * What guests may call by `db.call`, `db.mutate` or HTTP, by name: a function, or
+     * `{ args, run }` with a schema for its argument. The host runs each as a transaction, in which
+     * `tx.who` is the caller. It may read and write everything, so it has to check what the caller
+     * may do. What it returns or throws is told to the caller.
+     */
+    readonly calls?: object;
+    /** Transactions that `tx.schedule` runs later, by name. Each takes effect once. */
+    readonly jobs?: TimerCode<NoNames>['jobs'];
+    /** As `jobs`, but for the outside world: they run outside of a transaction, at least once. */
+    readonly actions?: TimerCode<NoNames>['actions'];
+    /** By name, which begins the ids of their users. */
+    readonly logins?: Readonly<Record<string, Login>>;
+    /**
+     * Verifies login tokens with your own code, in the place of `logins`. Their users are called
+     * `token:` and `sub`. It throws to refuse a token. After a network error, or one with
+     * `retryable: true`, the guest tries again.
+     */
+    readonly authenticate?: (token: string) => Promise<{
+        readonly sub: string;
+        readonly claims?: Readonly<Record<string, unknown>>;
+        readonly expiresMs: number;
+    }>;
+    /**
+     * Decides whether a user may create a room of this name on a host. Return `true`, or the reason
+     * against it. Without it, no visitor creates a room.
+     */
+    readonly create?: (who: Who, room: string) => unknown;
+    /**
+     * Fills a new room of a host in its first transaction, before any user enters. `who` is its
+     * creator. If it throws, there is no room.
+     */
+    readonly setUp?: (tx: Transaction, who: Who) => unknown;
+    readonly guests?: {
+        readonly limits?: Partial<GuestLimits>;
+    };
+    readonly members?: {
+        /**
+         * For keys and documents that no rule in `write` covers. It does not bind `calls`. Default:
+         * `allow`.
+         */
+        readonly write?: 'allow' | 'deny';
+        readonly limits?: Partial<MemberLimits>;
+    };
+}
+
+/** As the credential providers of the AWS SDK return them. */
+interface Credentials {
+    readonly accessKeyId: string;
+    readonly secretAccessKey: string;
+    readonly sessionToken?: string | undefined;
+    readonly expiration?: Date | undefined;
+}
+type CredentialProvider = () => Credentials | Promise<Credentials>;
+
+interface BackupOptions {
+    /** `s3://bucket/prefix`, or the path of a folder. */
+    readonly url: string;
+    /** For other services than Amazon's. Default: `AWS_ENDPOINT_URL_S3`, or `AWS_ENDPOINT_URL`. */
+    readonly endpoint?: string | undefined;
+    /** Default: `AWS_REGION`, `AWS_DEFAULT_REGION`, or `us-east-1`. */
+    readonly region?: string | undefined;
+    /** Default: `AWS_ACCESS_KEY_ID`. */
+    readonly accessKeyId?: string | undefined;
+    /** Default: `AWS_SECRET_ACCESS_KEY`. */
+    readonly secretAccessKey?: string | undefined;
+    /** Default: `AWS_SESSION_TOKEN`, if the keys are from the environment, too. */
+    readonly sessionToken?: string | undefined;
+    /** In place of fixed keys, for a role. It is called again before its result expires. */
+    readonly credentials?: CredentialProvider | undefined;
+    /** `virtual` puts the bucket into the host name. Default: `path` if there is an endpoint. */
+    readonly addressing?: 'path' | 'virtual' | undefined;
+    /** The time between two uploads of a room, from 100 ms to an hour. Default: 1,000. */
+    readonly intervalMs?: number | undefined;
+    /** Every moment of so many days can be restored. Default: 30. */
+    readonly keepDays?: number | undefined;
+}
+
+/**
+ * Finds the route of a request below the path at which a host is mounted, and puts the routes into
+ * an app's HTTP server (HOST7).
+ */
+
+/** What `node:http`, `node:https` and `node:http2` have in common. */
+type Server = NodeJS.EventEmitter;
+
+/** What a host answers below its path: its rooms, `/health` and `/ready` (HOST7). */
+
+/** Where on your server the host answers. */
+interface MountOptions {
+    /** Below it the host answers, such as `/db`. */
+    readonly path?: string | undefined;
+}
+interface RequestOptions extends MountOptions {
+    /** What a body parser has made of the body. Default: `request.body`, where Express puts it. */
+    readonly body?: unknown;
+}
+/** The ways to put a host on a port. These functions need no `this`. */
+interface Mountable {
+    /**
+     * Mounts the host on your HTTP server. Answers the requests and WebSockets below `path` (default:
+     * the root), before any listener of the server sees them. All others go to the server as before.
+     * Returns what undoes it, as `close` does, too.
+     */
+    attach(server: Server, options?: MountOptions): () => void;
+    /**
+     * Handles one HTTP request, for a server that does its own routing. Without `path`, the routes
+     * count behind any path.
+     * @param options Or the `next` of Express or Connect, which gets the requests of others.
+     * @returns False if the request is not for the host. It is untouched then.
+     */
+    request(request: http.IncomingMessage, response: http.ServerResponse, options?: RequestOptions | (() => void)): boolean;
+    /**
+     * Handles one WebSocket connection, from the event `upgrade` of your server. Returns false if it
+     * is not for the host.
+     */
+    upgrade(request: http.IncomingMessage, socket: Duplex, head: Buffer, options?: MountOptions): boolean;
+}
+
+/** The options of `createHost`. */
+interface HostOptions<C extends CollectionDefinitions = CollectionDefinitions> {
+    /**
+     * The directory for the data, which is created if it is missing. A second host there gets
+     * `LOCKED`.
+     */
+    readonly dir: string;
+    /**
+     * The secret key of the host, from `generateSecret()` or `harmonydb host-key`. Use the same one
+     * at each start: a wrong one gets `UNAUTHORIZED`. It seals the secrets of the rooms. Of several,
+     * the first seals and all open. Undefined is refused, so `process.env` fits.
+     */
+    readonly key: string | readonly string[] | undefined;
+    /** From `defineRules`, for all rooms. Default: visitors may do nothing. */
+    readonly rules?: (Rules & {
+        readonly collections?: C;
+    }) | undefined;
+    /** The limits of the whole host. */
+    readonly limits?: Partial<HostLimits> | undefined;
+    /** The limits of each room that has none of its own. */
+    readonly roomLimits?: Partial<RoomLimits> | undefined;
+    /** A room sleeps after this time without a connection, call or due timer. Default: 30,000. */
+    readonly sleepAfterMs?: number | undefined;
+    /**
+     * The addresses of three hosts that each keep every room, with this one, and with the path at
+     * which they are attached. All get the same list and the same key. Default: this host is alone.
+     */
+    readonly cell?: readonly string[] | undefined;
+    /**
+     * Proxies whose `X-Forwarded-For` tells a guest's address: addresses, networks such as
+     * `10.0.0.0/8`, or `loopback`. Without it, all guests behind a proxy share one address.
+     */
+    readonly trustProxy?: readonly string[] | undefined;
+    /** Saves all rooms there, about a second after each commit: `s3://bucket/prefix`, or a folder. */
+    readonly backup?: string | BackupOptions | undefined;
+    /** If the cell is empty, brings all rooms back from `backup` first. */
+    readonly restore?: boolean | RestoreOptions | undefined;
+    /** Serves `/metrics` on a `port` of its own, or with only a `token` below the attached path. */
+    readonly metrics?: MetricsOptions | undefined;
+    /**
+     * Lets the command line reach this host, through a port on 127.0.0.1 and a token in `dir`.
+     * Default: true.
+     */
+    readonly control?: boolean | undefined;
+    /** Receives background errors, which reach no caller. Default: `console.error`. */
+    readonly onError?: ((error: unknown, room: string | undefined) => void) | undefined;
+}
+/**
+ * A running server of many rooms (shared databases), from `createHost`.
+ * @typeParam C The collections of its rules.
+ */
+interface Host<C = NoNames> extends Mountable, AsyncDisposable {
+    /** Creates, lists, changes, deletes and restores rooms. */
+    readonly rooms: Rooms;
+    /**
+     * Resolves once the host has its list of rooms. In a cell that needs the other hosts, and they
+     * need this one's port, so `createHost` does not wait for it. Calls do, for 30 seconds.
+     */
+    readonly started: Promise<void>;
+    /**
+     * Runs your server code on the database of a room, without permission checks. The room stays open
+     * until `run` has ended. Do not keep `db` beyond that.
+     * @throws ABSENT, CORRUPT (its directory is missing or damaged), TIMEOUT (`awakeMax`), CLOSED.
+     */
+    use<T>(room: string, run: (db: Database<C>) => T | Promise<T>): Promise<T>;
+    /**
+     * Runs your server code on the database of a room, with the permissions of a user. The caller
+     * vouches for the user: no token is checked. `db` is closed when `run` has ended.
+     * @throws Also FORBIDDEN (`access`), UNAUTHORIZED (blocked), VALIDATION (no user).
+     */
+    use<T>(room: string, run: (db: Database<C>) => T | Promise<T>, options: {
+        readonly as: User;
+    }): Promise<T>;
+    /**
+     * Makes this host, or its cell, the owner of its backup, and stops any other from writing there.
+     * Its present state becomes the latest moment: all rooms are saved again, until
+     * `stats().backup.unsentRooms` is 0.
+     * @throws VALIDATION (no backup), and the errors of the bucket.
+     */
+    takeOverBackup(): Promise<void>;
+    /** Returns the numbers of rooms, connections and refusals, and whether the host is ready. */
+    stats(): HostStats;
+    /**
+     * Rehearses a restore without writing to the bucket, and compares it with the running rooms.
+     * @throws ABSENT (a named room), TIMEOUT (the bucket), VALIDATION, CLOSED.
+     */
+    verifyBackup(options?: VerifyBackupOptions): Promise<VerifiedBackup>;
+    /** Returns the text of `/metrics`, for Prometheus. */
+    metrics(): string;
+    /** The address of the metrics on their own port. Undefined without `metrics.port`. */
+    readonly metricsUrl: string | undefined;
+    /**
+     * Shuts the host down: gives calls five seconds to end, and closes all rooms. Until then the
+     * process keeps running.
+     */
+    close(): Promise<void>;
+}
+/**
+ * Starts a host: a server for many rooms (shared databases) inside your Node process. It opens a
+ * room only when it is used, or has work to do.
+ * @throws HarmonyError VALIDATION, LOCKED (another host has the directory), UNAUTHORIZED (wrong
+ *   key), CORRUPT, VERSION_MISMATCH, QUOTA, STORAGE_LOST.
+ * @example
+ * ```tsx
+ * import { createServer } from 'node:http'
+ * import { createHost } from 'harmonydb/host'
+ *
+ * const host = await createHost({ dir: 'data', key: process.env.HARMONYDB_HOST_KEY })
+ * host.attach(createServer().listen(3000), { path: '/db' })
+ *
+ * await host.rooms.create('team')
+ * await host.use('team', db => db.put('motto', 'Ship it'))
+ * ```
+ */
+declare function createHost<C extends CollectionDefinitions = NoNames>(options: HostOptions<C>): Promise<Host<string extends keyof C ? NoNames : C>>;
+
+/** `testHost`: the host with one room, in memory and without sockets, for the tests of an app. */
+
+interface TestHostOptions {
+    /** The name of its room. Default: `test`. */
+    readonly room?: string | undefined;
+    /** The user that the rules `create` and `setUp` get. Default: the server creates the room. */
+    readonly creator?: User | undefined;
+    /** As in `createHost`. With it, a rule that crashes only refuses, as it does in production. */
+    readonly onError?: ((error: unknown) => void) | undefined;
+}
+/**
+ * A host in memory, from `testHost`.
+ * @typeParam R `typeof rules`.
+ */
+interface TestHost<R extends Rules = Rules> extends AsyncDisposable {
+    /** The room without rules. */
+    readonly db: Database<CollectionsOf<R>>;
+    /**
+     * Connects another device of a user, under the rules.
+     * @param id As `who.id`, such as `app:bob`.
+     * @throws FORBIDDEN if the rule `access` refuses the user.
+     */
+    as(id: string, options?: {
+        readonly claims?: Who['claims'] | undefined;
+    } & Pick<OpenOptionsOf<R>, 'mutators'>): Promise<DatabaseOf<R>>;
+    /**
+     * Moves the host's time, and runs each job, action and retry that becomes due, at its own time.
+     * Resolves when all users see their effects.
+     */
+    advance(ms: number): Promise<void>;
+    /** Closes the host and its users. @throws VALIDATION if a rule, call or job has crashed. */
+    close(): Promise<void>;
+}
+/**
+ * Starts a host in memory with one room, so that you can test your rules.
+ * @throws VALIDATION, FORBIDDEN (the rule `create`), and the failure of `setUp`.
+ * @example
+ * ```ts
+ * import { defineRules } from 'harmonydb'
+ * import { testHost } from 'harmonydb/host'
+ *
+ * const test = await testHost(defineRules({ version: 1 }))
+ * const bob = await test.as('app:bob')
+ * console.log(await bob.put('motto', 'Mine').catch(error => error.code)) // FORBIDDEN
+ * await test.close()
+ * ```
+ */
+declare function testHost<R extends Rules>(rules: R, options?: TestHostOptions): Promise<TestHost<R>>;
+
+export { type BackupOptions, type BackupStats, type CellStats, type CreateRoomOptions, type Host, type HostLimits, type HostOptions, type HostStats, type Labels, type ListRoomsOptions, type MetricsOptions, type Moment, type MountOptions, type RequestOptions, type RestoreOptions, type RestoreRoomOptions, type RestoredRoom, type RoomChanges, type RoomInfo, type RoomLimits, type RoomList, type Rooms, type TestHost, type TestHostOptions, type VerifiedBackup, type VerifyBackupOptions, createHost, testHost };
