@@ -78,6 +78,9 @@ describe('keys and values as text', () => {
     expect(['01/02/2026', '1.2.2026', '2026-02-30', '2026-04-31T10:00Z'].filter(isRead)).toEqual([])
     expect(['2026-02-30Z', '30Feb2026'].filter(isRead)).toEqual([])
     expect(['02/13/2026', '2028-02-29', '2026-01-31T23:00-05:00', 'Feb 1, 2026'].every(isRead)).toBe(true)
+    expect(parseValue('{"$date":"01/02/2026"}')).toMatchObject({
+      error: { message: expect.stringContaining('YYYY-MM-DD') },
+    })
     const forms = ['02/DD/2026', '2026/02/DD', 'Feb DD, 2026 11:30 PM', 'DD-Feb-2026', 'Feb DD 23:31:29 GMT-0800 2026']
     expect(forms.map(form => form.replace('DD', '29')).filter(isRead)).toEqual([])
     const valid = forms.flatMap(form => [form.replace('DD', '28'), form.replace('DD', '29').replace('2026', '2028')])

@@ -258,7 +258,11 @@ function decodeDate(content: unknown): Result<unknown> {
   if (content === null) return ok(new Date(Number.NaN))
   if (typeof content !== 'string' && typeof content !== 'number') return malformed('$date')
   const date = new Date(content)
-  return Number.isNaN(date.getTime()) || isMisread(`${content}`) ? malformed('$date') : ok(date)
+  if (Number.isNaN(date.getTime())) return malformed('$date')
+  if (typeof content === 'number' || !isMisread(content)) return ok(date)
+  return invalidValue(
+    `${shown(content)} under $date is an ambiguous or impossible day; write a valid one as YYYY-MM-DD`,
+  )
 }
 
 /** JavaScript takes 01/02/2026 for January, and 30 February for March. */
