@@ -50,14 +50,14 @@ test.each<[string, string | Buffer, ...string[]]>([
   ['carriage returns', table.replace(/\n(?!€)/g, '\r')],
   ['a padded header', table.replace('id,name,price', ' ID ,name ,price,')],
   ['JSON with carriage returns', '{"id":1,"name":"Café\\n€","price":1.5}\r\r\r\r{"id":2\r{"id":3,"name":"Tea"}\r'],
-])('reads %s', async (_, content, ...args) => {
+])('reads %s', async (form, content, ...args) => {
   expect(await imported(content, ...withoutRules, ...args)).toEqual({
     status: 1,
     stored: [
       { id: 1, name: 'Café\n€', price: 1.5 },
       { id: 3, name: 'Tea' },
     ],
-    reports: { 5: expect.any(String) },
+    reports: { 5: expect.any(String), ...(form === 'decimal commas' && { 3: has('1,5 in "price" is read as 1.5') }) },
   })
 })
 
@@ -148,7 +148,7 @@ describe.each(['top', 'nested', 'cell'] as const)('a value of JSON: %s', depth =
     ['z.number()', '12.50', { v: 12.5 }],
     ['z.union([z.number(), z.string()])', '5', { v: '5' }],
     ["z.preprocess(v => (v === 'one' ? 1 : v), z.number())", 'one', { v: 1 }],
-    ['z.object({})', { extra: 1 }, refused('v.extra=skip')],
+    ['z.object({})', { extra: 1 }, { v: {} }],
     ['z.object({ x: z.any() }).transform(({ x }) => ({ y: x }))', { x: 1 }, { v: { y: 1 } }],
     ['z.any()', { x: [null, '', '2026-02-01'] }, { v: { x: [null, '', '2026-02-01'] } }],
     ['z.any()', '12.50', { v: 12.5 }, 'number'],

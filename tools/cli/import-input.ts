@@ -3,9 +3,11 @@ import type { Key, KeyPart, WriteOptions } from '../../src/index.ts'
 import type { Result } from '../../src/platform.ts'
 import type { ColumnReader } from './csv/cells.ts'
 import type { Census } from './csv/census.ts'
+import type { ColumnMark } from './csv/column-marks.ts'
 import type { DateOptions } from './csv/dates.ts'
 import type { Quotes } from './csv/layout.ts'
 import type { DecimalMark } from './csv/notation.ts'
+import type { TimeCensus } from './csv/time-census.ts'
 import type { CommonOptions, SpaceOption } from './data-commands.ts'
 
 export interface RecordOptions {
@@ -38,6 +40,8 @@ export interface TableColumn {
   readonly name: string
   readonly census: Census
   readonly reader: ColumnReader
+  /** The decimal mark that the cells show. Undefined with `--decimal`. */
+  readonly own: ColumnMark | undefined
 }
 
 export type RowReader = (cells: readonly string[], line: number) => Promise<Result<ImportedRecord>>
@@ -47,8 +51,11 @@ export interface Destination {
   /** The field with the id. */
   readonly key: string
   ofTable(columns: readonly TableColumn[]): Result<RowReader>
-  /** @param text The JSON that has this value. */
-  ofJson(value: unknown, line: number, text: string): Promise<Result<ImportedRecord>>
+  /**
+   * @param text The JSON that has this value.
+   * @param survey Reads the whole input.
+   */
+  ofJson(value: unknown, line: number, text: string, survey: () => Promise<TimeCensus>): Promise<Result<ImportedRecord>>
   /** Called after the last row. */
   end(): void
   /** Stores all documents, or none. */

@@ -15,6 +15,7 @@ import {
 import type { Result } from '../../src/platform.ts'
 import type { Destination, ImportedRecord, Input, Note, RecordOptions } from './import-input.ts'
 import { documentsOf } from './json-documents.ts'
+import { type JsonSurvey, surveyOfFile, surveyOfPipe } from './json-survey.ts'
 import type { Line } from './lines.ts'
 import { asUtf8, textBytesMax, withHead } from './text-input.ts'
 import { type LastRow, noteTotal } from './total-row.ts'
@@ -39,10 +40,17 @@ export async function* recordsOf(
     const { inputsOfTable } = await import('./csv/table.ts')
     return yield* inputsOfTable(all, again && (() => asUtf8(again(), options.encoding)), options, note, destination)
   }
-  const text = head.includes('\r') && !head.includes('\n') ? withLineFeeds(all) : all
-  if (destination !== undefined) return yield* documentsFor(destination, text, note)
+  const linesIn = (text: AsyncIterable<Uint8Array>) =>
+    documentsOf(head.includes('\r') && !head.includes('\n') ? withLineFeeds(text) : text, textBytesMax)
+  if (destination !== undefined) {
+    const lines = filled(linesIn(all))
+    const survey = again
+      ? surveyOfFile(lines, () => filled(linesIn(asUtf8(again(), options.encoding))))
+      : surveyOfPipe(lines)
+    return yield* documentsFor(destination, survey, note)
+  }
   const others = new Set<string>()
-  for await (const line of documentsOf(text, textBytesMax)) {
+  for await (const line of linesIn(all)) {
     // Skips the lines of a text backup that are not entries.
     if (options.keyFields.length === 0 && 'text' in line) {
       if (line.text === '{"empty":true}') continue
@@ -80,21 +88,25 @@ async function* withLineFeeds(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
 /** Some files separate their lines by commas, and some end in Ctrl-Z. */
 const trimmed = (line: string): string => line.split('\u001a', 1)[0]!.trim().replace(/,$/, '')
 
+async function* filled(lines: AsyncIterable<Line>): AsyncGenerator<Line> {
+  for await (const line of lines) {
+    const text = 'text' in line ? trimmed(line.text) : undefined
+    if (text !== '') yield text === undefined ? line : { number: line.number, text }
+  }
+}
+
 async function* documentsFor(
   destination: Destination,
-  chunks: AsyncIterable<Uint8Array>,
+  { records, times }: JsonSurvey,
   note: Note,
 ): AsyncGenerator<Input> {
   let last: LastRow | undefined
-  for await (const line of documentsOf(chunks, textBytesMax)) {
-    const text = 'text' in line ? trimmed(line.text) : ''
-    if ('text' in line && text === '') continue
-    const json = 'text' in line ? parseJson(text) : invalidValue(line.problem)
-    const value = json.ok ? valueFromJson(json.value) : json
+  for await (const { line, value } of records) {
+    const text = 'text' in line ? line.text : ''
     yield {
       number: line.number,
       bytes: text.length,
-      record: value.ok ? destination.ofJson(value.value, line.number, text) : value,
+      record: value.ok ? destination.ofJson(value.value, line.number, text, times) : value,
     }
     last = { number: line.number, cells: value.ok ? Object.values(value.value ?? {}) : [] }
   }

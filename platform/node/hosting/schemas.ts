@@ -1,8 +1,9 @@
 /** Lends the schemas of a running server to `harmonydb import`, as operations of its channel. */
 import { type Issue, messageOf } from '../../../src/base/errors.ts'
 import type { Fields } from '../../../src/collections/format/layout.ts'
-import { copyOf } from '../../../src/collections/format/values.ts'
+import { copyOf, type Path } from '../../../src/collections/format/values.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
+import { fallsBack } from '../../../src/collections/schema/fallbacks.ts'
 import { issueOf } from '../../../src/collections/schema/validation.ts'
 import { createCollections } from '../../../src/collections/write/create.ts'
 import type { Data } from '../../../src/core-ports/ports.ts'
@@ -14,21 +15,26 @@ export interface Candidate {
   readonly input: Fields
   /** From the command of 0.5: this field gets a value that no type accepts. */
   readonly probed?: string
+  /** Asks whether a fallback replaces the value at this path. */
+  readonly doubted?: Path
 }
 
 export interface Validated {
   readonly output?: Fields
   readonly issues: readonly Issue[]
+  /** The answer to `doubted`. A server before 0.7 gives none. */
+  readonly fallsBack?: boolean
 }
 
 const failure = (message: string): Validated => ({ issues: [{ message, path: [] }] })
 
 /** Never rejects. */
-export async function validateWith(schema: Schema, { input, probed }: Candidate): Promise<Validated> {
+export async function validateWith(schema: Schema, { input, probed, doubted }: Candidate): Promise<Validated> {
   try {
     const copy = copyOf(probed === undefined ? input : { ...input, [probed]: Symbol() })
     const result = await schema['~standard'].validate(copy)
     if (result.issues) return { issues: Array.from(result.issues, issueOf) }
+    if (doubted !== undefined) return { issues: [], fallsBack: await fallsBack(schema, input, doubted) }
     return { output: probed === undefined ? Object(result.value) : {}, issues: [] }
   } catch (error) {
     return failure(`the schema has thrown: ${messageOf(error)}`)

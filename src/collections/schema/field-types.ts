@@ -1,7 +1,7 @@
 /**
- * The only file that reads the internals of zod 3 and 4, valibot and ArkType. Standard Schema lists
- * neither fields nor types, and no run shows all variants of a union. A part of a schema that this
- * file does not know allows any value.
+ * Reads the internals of zod 3 and 4, valibot and ArkType. Standard Schema lists neither fields nor
+ * types, and no run shows all variants of a union. A part of a schema that this file does not know
+ * allows any value.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type Fields, timeOf } from '../format/layout.ts'
@@ -59,7 +59,7 @@ const piped = (first: Shape[], later: Shape[]): Shape[] =>
   first.some(isContainer) || !later.some(isContainer) ? first : [transform, ...later]
 const isContainer = ({ type }: Shape): boolean => type === 'object' || type === 'list'
 
-function zodDefinition(schema: unknown): Fields {
+export function zodDefinition(schema: unknown): Fields {
   const { _zod, _def } = schema as { _zod?: { def: Fields }; _def: Fields }
   const own = _zod?.def ?? _def
   return { ...own, name: (own['typeName'] as string | undefined)?.slice('Zod'.length).toLowerCase() ?? own['type'] }

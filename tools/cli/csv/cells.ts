@@ -6,7 +6,16 @@
 import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { type Census, isCode, isLetterCode, isNull } from './census.ts'
-import { type DecimalMark, hasUnit, isAmbiguous, numberWith, plain } from './notation.ts'
+import {
+  bare,
+  type DecimalMark,
+  hasUnit,
+  isAmbiguous,
+  numberWith,
+  plain,
+  resemblesNumber,
+  withZero,
+} from './notation.ts'
 
 /** How the numbers of a column are read, and on what grounds. */
 export type Numbers =
@@ -69,14 +78,9 @@ export class ColumnReader {
     this.hasNumbers = count > 0 && 2 * count >= census.filled
   }
 
-  /** Whether a number would lose how this cell is written. */
-  isCode(text: string): boolean {
-    return isCode(text) || (this.hasLetterCodes && isLetterCode(text))
-  }
-
   /** Undefined if the cell has no number, in any notation. */
   number(text: string, line: number): Result<unknown> | undefined {
-    const cell = plain(text)
+    const cell = this.hasNumbers ? withZero(plain(text)) : plain(text)
     const { mark, by } = this.numbers
     const point = numberWith('point', cell)
     if (point === cell && !cell.includes('.')) return parseValue(cell)
@@ -107,10 +111,7 @@ export class ColumnReader {
 
   /** As `number`, for a cell that cannot be text: so `+5`, `007`, `.5` and `12,5` are numbers. */
   requiredNumber(text: string, line: number): Result<unknown> | undefined {
-    const cell = plain(text)
-      .replace(/^\+(?!-)/, '')
-      .replace(/^(-?)0+(?=\d)/, '$1')
-      .replace(/^-?(?=[.,]\d)/, sign => `${sign}0`)
+    const cell = bare(text)
     const readings = { point: numberWith('point', cell), comma: numberWith('comma', cell) }
     const { mark, by } = this.numbers
     const any = readings.point ?? readings.comma
@@ -140,13 +141,24 @@ export class ColumnReader {
     // A failed attempt at JSON costs more than all the rest of a cell.
     const parsed = /^\s*(?:[[{"]|null\s*$|-?\d[\d.e+-]{99})/i.test(text) ? parseValue(text) : undefined
     const value = parsed?.ok ? parsed.value : text
-    if (typeof value === 'string' && value.trim() !== '' && !isNull(value) && (this.hasNumbers || hasUnit(value)))
+    if (typeof value !== 'string' || value.trim() === '' || isNull(value)) return { ok: true, value }
+    if (this.hasNumbers || hasUnit(value) || (resemblesNumber(text) && !isCode(text)))
       this.once(
         line,
         'text',
         `${JSON.stringify(value.slice(0, 40))} in ${this.name} is stored as text, not as a number`,
       )
     return { ok: true, value }
+  }
+
+  /** For a cell whose type is inferred, and which has become a number. */
+  noteNotation(text: string, stored: unknown, line: number): void {
+    const cell = plain(text)
+    const isSpelled = this.numbers.by !== 'option' && Number.isNaN(Number(cell)) && resemblesNumber(cell)
+    const mayBeName = withZero(cell) !== cell || (this.hasLetterCodes && isLetterCode(cell))
+    if (!isSpelled && !mayBeName) return
+    const fix = `if it is text, add --type ${this.name.slice(0, -1)}=string"`
+    this.once(line, isSpelled ? 'read' : 'name', `${cell} in ${this.name} is read as ${stored}; ${fix}`)
   }
 
   /** @param stored What a cell has become. */

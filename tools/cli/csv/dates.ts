@@ -57,6 +57,12 @@ export function dateOf(text: string, { dates, zone }: DateOptions): Result<Date>
   return { ok: true, value: new Date(date.getTime() - offsetMs) }
 }
 
+/** Whether a date, such as 01/02/2026, can begin with the day or the month. */
+export function lacksOrder(text: string): boolean {
+  const [, first = '', mark, second] = datePart.exec(text.trim()) ?? []
+  return mark !== undefined && first.length < 4 && orderOf(Number(first), Number(second), mark) === undefined
+}
+
 function orderOf(first: number, second: number, mark: string): DateOptions['dates'] {
   if (mark === '.' || first > 12 || first === second) return 'dmy'
   return second > 12 ? 'mdy' : undefined

@@ -10,6 +10,7 @@ import { withHead } from '../text-input.ts'
 import { type LastRow, noteTotal } from '../total-row.ts'
 import { ColumnReader, numbersOf } from './cells.ts'
 import { Census, isLetterCode } from './census.ts'
+import { marksOf } from './column-marks.ts'
 import {
   columnOf,
   declaredSeparator,
@@ -146,8 +147,9 @@ class Table {
     this.columns = names.map((name, at) => new ColumnReader(name, numbers[at]!, cells[at]!, note))
     if (quotes === 'auto' && !dialect.quotes)
       note(this.header, 'quotation marks are read as plain text; if they enclose cells, add --quotes on')
+    const marks = decimal === undefined ? marksOf(cells, dialect.separator) : []
     this.documents = destination?.ofTable(
-      names.map((name, at) => ({ name, census: cells[at]!, reader: this.columns[at]! })),
+      names.map((name, at) => ({ name, census: cells[at]!, reader: this.columns[at]!, own: marks[at] })),
     )
     const others = names.filter((name, at) => name !== '' && !this.keyColumns.includes(at))
     if (!destination && keyFields.length === 0 && !this.keyColumns.includes(undefined) && others.length > 0)

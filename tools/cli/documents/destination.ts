@@ -12,12 +12,24 @@ import type { Result } from '../../../src/platform.ts'
 import { ColumnReader } from '../csv/cells.ts'
 import { Census } from '../csv/census.ts'
 import { columnOf } from '../csv/layout.ts'
+import { type TimeCensus, TimeColumn } from '../csv/time-census.ts'
 import { type CollectionOption, chosenIn } from '../document-commands.ts'
 import { usage } from '../exit-status.ts'
 import type { Destination, FieldType, ImportedRecord, ImportOptions, TableColumn } from '../import-input.ts'
 import { serverVersionOf } from '../stored-collections.ts'
 import type { Target } from '../target.ts'
-import { type Column, type Field, fieldAt, nameOf, partsOf, type Reading, rowOf, typeOf, writtenIn } from './fields.ts'
+import {
+  type Column,
+  type Field,
+  fieldAt,
+  isNumeric,
+  nameOf,
+  partsOf,
+  type Reading,
+  rowOf,
+  typeOf,
+  writtenIn,
+} from './fields.ts'
 import { fitToSchema } from './fit.ts'
 import { validatorAt, validatorOf } from './validator.ts'
 
@@ -51,7 +63,15 @@ export async function destinationIn(
   const readers = new Map<string, ColumnReader>()
   const noted = new Set<string>()
   const { dates, zone, decimal } = options
-  const readingOf = (line: number): Reading => ({ dates, zone, line, columnOf: columnInJson })
+  const readingOf = (line: number, timesAt: Reading['timesAt']): Reading => ({
+    dates,
+    zone,
+    line,
+    timesAt,
+    columnOf: columnInJson,
+  })
+  /** The times of JSON, once a record has needed them. */
+  let surveyed: TimeCensus | undefined
 
   /** Also used for the JSON within a cell. */
   function columnInJson(path: Path, value: unknown): Column | undefined {
@@ -102,27 +122,35 @@ export async function destinationIn(
 
   /** Undefined if the column is left out. */
   function readerOf(
-    { name: header, census, reader }: TableColumn,
+    { name: header, census, reader, own: ownMark }: TableColumn,
     name: string,
     given: FieldType | 'skip' | undefined,
   ) {
     if (given === 'skip' || header === '') return undefined
     const isFixed = given !== undefined || schema === undefined
-    const apparent = census.type
+    const doubted = isNumeric(census.type) ? ownMark?.doubted : undefined
+    const apparent = typed && doubted !== undefined ? 'string' : census.type
     const mayBeNoText = !typed && (apparent !== 'string' || census.hasDates)
     if (given === undefined && needsRules(name, mayBeNoText)) throw usage(unknownField(header))
     const isRead =
       typed || apparent === 'string' || (apparent === 'json' && [...unmet].some(one => isWithin(one, name)))
     const type = given ?? stored.get(name) ?? (isRead ? apparent : undefined)
     if (isFixed && type === undefined && apparent !== undefined)
-      note(`the column "${header}" is stored as text; --typed or --type "${header}=${apparent}" would convert it`)
-    if (typed && isFixed && given === undefined && type === 'string' && census.hasUnits)
-      note(`the column "${header}" is stored as text; a cell with a currency or percent sign is no number`)
-    if (typed && isFixed && given === undefined && type === 'string' && census.hasLetterCodes)
-      note(`the column "${header}" is stored as text; if cells like 12E3 are numbers, add --type "${header}=number"`)
-    const column = { reader, type, isFixed, isInferred: given === undefined }
-    return (text: string, line: number): Field =>
-      fieldAt([name], { value: text, isCell: true }, column, readingOf(line))
+      note(
+        `the column "${header}" is stored as text; ${doubted ? '' : '--typed or '}--type "${header}=${apparent}" would convert it`,
+      )
+    const doubt = typed && isFixed && given === undefined && type === 'string' && doubtOf(header, census, doubted)
+    if (doubt) note(`the column "${header}" is stored as text; ${doubt}`)
+    const column = { reader, type, isFixed, isInferred: given === undefined, mark: ownMark?.mark }
+    const timesAt = (path: Path) => census.times.at(path.slice(1))
+    return {
+      fieldOf: (text: string, line: number): Field =>
+        fieldAt([name], { value: text, isCell: true }, column, readingOf(line, timesAt)),
+      onStored(text: string, stored: unknown, line: number): void {
+        reader.noteNullMark(stored, line)
+        if (column.isInferred && isNumeric(type) && isNumeric(typeOf(stored))) reader.noteNotation(text, stored, line)
+      },
+    }
   }
 
   return {
@@ -146,30 +174,49 @@ export async function destinationIn(
         ok: true,
         value: (cells, line) =>
           recordOf(
-            readers.flatMap((read, at) => read?.(cells[at]!, line) ?? []),
+            readers.flatMap((reader, at) => reader?.fieldOf(cells[at]!, line) ?? []),
             output => {
-              for (const [at, { reader }] of columns.entries()) reader.noteNullMark(fieldOf(output, names[at]!), line)
+              for (const [at, reader] of readers.entries())
+                reader?.onStored(cells[at]!, fieldOf(output, names[at]!), line)
             },
           ),
       }
     },
-    async ofJson(value, line, text) {
+    async ofJson(value, line, text, survey) {
       if (!isRecord(value)) return invalidValue('the record is not a JSON object')
       const fields = known.includes('document') ? value : unwrapped(value, key)
       const unknown = Object.keys(fields).find(
         name => fields[name] !== null && !named.has(name) && needsRules(name, false),
       )
+      if (unknown !== undefined) return invalidValue(unknownField(unknown))
       const whole = writtenIn(text)
       const written = fields === value ? whole : () => fieldOf(whole(), 'document')
-      return unknown === undefined
-        ? recordOf(partsOf([], fields, readingOf(line), written))
-        : invalidValue(unknownField(unknown))
+      const recordWith = (timesAt: Reading['timesAt']) =>
+        recordOf(partsOf([], fields, readingOf(line, timesAt), written))
+      if (surveyed === undefined) {
+        let hasAsked = false
+        const alone = await recordWith(() => {
+          hasAsked = true
+          return new TimeColumn()
+        })
+        if (alone.ok || !hasAsked) return alone
+      }
+      const times = surveyed ?? (await survey())
+      surveyed = times
+      return recordWith(path => times.at(fields === value ? path : ['document', ...path]))
     },
     end() {
       for (const name of unmet) note(`--type "${name}=${named.get(name)}" had no effect: no row has that field`)
     },
     write: (values, write) => documents[options.ifAbsent ? 'insertMany' : 'putMany'](values as Fields[], write),
   }
+}
+
+/** Why the user may have expected numbers in a column of text. */
+function doubtOf(header: string, census: Census, doubted: string | undefined): string | undefined {
+  if (census.hasUnits) return 'a cell with a currency or percent sign is no number'
+  const example = census.hasLetterCodes ? census.letterCodes.first : (doubted ?? census.likeNumber)
+  return example && `if cells like ${example} are numbers, add --type "${header}=number"`
 }
 
 const unknownField = (name: string): string =>

@@ -3,18 +3,26 @@ import { fieldOf, isRecord, type Path } from '../../../src/collections/format/va
 import { invalidValue, parseJson, parseValue, valueToText } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import type { ColumnReader } from '../csv/cells.ts'
-import { isJson, isNull } from '../csv/census.ts'
-import { type DateOptions, dateOf } from '../csv/dates.ts'
+import { isCode, isJson, isNull } from '../csv/census.ts'
+import { lacksMark } from '../csv/column-marks.ts'
+import type { DateOptions } from '../csv/dates.ts'
+import type { DecimalMark } from '../csv/notation.ts'
+import type { TimeColumn } from '../csv/time-census.ts'
 import { type FieldType, fieldTypes } from '../import-input.ts'
+import { dayOf, timeOf } from './times.ts'
 
 export interface Field {
   readonly path: Path
   /** The field is the text of a CSV cell, and so has no type of its own. */
   readonly isCell: boolean
+  /** The cell, or a value of JSON as text. Empty for a list or an object. */
+  readonly text: string
   /** The likeliest meaning first. The value `undefined` leaves the field out. */
   readonly meanings: Iterator<Result<unknown>, undefined>
-  /** The field's meaning if it must have this type. */
+  /** The field's meaning if the schema converts it to this type. */
   as(type: FieldType): Result<unknown>
+  /** The milliseconds if the field must be a date. Undefined if it has no number. */
+  asTime(): Result<number> | undefined
   /** Tells the user about the value, once for each column and kind. */
   note(kind: string, predicate: string): void
   /** The fields within one of its meanings. */
@@ -36,6 +44,8 @@ export function typeOf(value: unknown): FieldType | undefined {
   return value instanceof Date ? 'date' : 'json'
 }
 
+export const isNumeric = (type: FieldType | undefined): boolean => type === 'number' || type === 'bigint'
+
 interface Cell {
   readonly text: string
   readonly line: number
@@ -44,12 +54,10 @@ interface Cell {
 /** Undefined if the text does not look like this type. */
 function read(
   { text, line }: Cell,
-  type: FieldType,
+  type: Exclude<FieldType, 'date'>,
   column: ColumnReader,
-  options: DateOptions,
 ): Result<unknown> | undefined {
   if (type === 'string') return is(text)
-  if (type === 'date') return dateOf(text, options)
   if (type === 'json') {
     const parsed = isJson(text) ? parseValue(text) : undefined
     return parsed?.ok ? parsed : undefined
@@ -63,19 +71,25 @@ function read(
   const number = column.requiredNumber(text, line)
   if (!number?.ok || typeof number.value === type) return number
   if (type === 'bigint') return Number.isSafeInteger(number.value) ? is(BigInt(number.value as number)) : undefined
-  return invalidValue(`${text} would lose digits as a number`)
+  return invalidValue(`${text} would lose digits as a number; give the field the type bigint or string`)
 }
 
-const isNo = (type: FieldType, text: string): Result<unknown> =>
-  invalidValue(`${JSON.stringify(text.slice(0, 80))} is no ${type === 'json' ? 'JSON array or object' : type}`)
+const spellings: Partial<Record<FieldType, string>> = {
+  string: 'write it as text',
+  boolean: 'write true or false',
+  date: 'write it in ISO 8601',
+}
 
-/** Booleans, seconds and 20260201 would give early 1970, and microseconds a year after 9999. */
-export const isNoTime = (value: unknown): boolean =>
-  typeof value === 'boolean' ||
-  (typeof value === 'number' && value !== 0 && (Math.abs(value) < 1e10 || Math.abs(value) >= Date.UTC(10_000, 0)))
+export function isNo(type: FieldType, text: string, otherFix = ''): string {
+  const name = type === 'json' ? 'JSON array or object' : type
+  return `${JSON.stringify(text.slice(0, 80))} is no ${name}; ${spellings[type] ?? 'correct it'}${otherFix}`
+}
 
-export const noTime = (value: unknown): string =>
-  `${value} is no date; write it in ISO 8601, or as milliseconds since 1970`
+/** `2026-02` and `0x10` may be names. They count only where the schema converts them itself. */
+function converted(text: string, type: FieldType): Result<unknown> | undefined {
+  if (type === 'date') return /^(?:1[89]|20)\d\d(?:-(?:0[1-9]|1[0-2]))?$/.test(text) ? is(new Date(text)) : undefined
+  return type === 'number' && text.trim() !== '' && Number.isSafeInteger(Number(text)) ? is(Number(text)) : undefined
+}
 
 /** How the values at one place of the documents are read. */
 export interface Column {
@@ -86,12 +100,16 @@ export interface Column {
   readonly isFixed: boolean
   /** The type is that of other cells or documents, and not from `--type`. */
   readonly isInferred: boolean
+  /** The one decimal mark of the cells, if their type is inferred. */
+  readonly mark?: DecimalMark | undefined
 }
 
 export interface Reading extends DateOptions {
   readonly line: number
   /** For a value of JSON. Undefined: it is left out. */
   columnOf(path: Path, value: unknown): Column | undefined
+  /** What all rows have at this place. Asking may cost a pass over the input. */
+  timesAt(path: Path): TimeColumn
 }
 
 /** Returns a value of JSON with each number as it is written: 1.10 is not "1.1". */
@@ -120,8 +138,10 @@ export function partsOf(path: Path, whole: unknown, reading: Reading, written?: 
 export const rowOf = (fields: readonly Field[]): Field => ({
   path: [],
   isCell: false,
+  text: '',
   meanings: [is({})].values(),
   as: () => is({}),
+  asTime: () => undefined,
   note() {},
   partsOf: () => fields,
 })
@@ -130,20 +150,36 @@ export const rowOf = (fields: readonly Field[]): Field => ({
 export function fieldAt(
   path: Path,
   { value, isCell, written }: { readonly value: unknown; readonly isCell: boolean; readonly written?: Written },
-  { reader, type, isFixed, isInferred }: Column,
+  { reader, type, isFixed, isInferred, mark }: Column,
   reading: Reading,
 ): Field {
   const own = typeOf(value)
   const hasText = own !== undefined && own !== 'json' && own !== 'date'
   const text = hasText ? String(value) : ''
+  const note: Field['note'] = (kind, predicate) =>
+    reader.once(reading.line, kind, `${text.slice(0, 80) || 'a value'} in "${nameOf(path)}" ${predicate}`)
+  const asTime = () => timeOf(value, () => reading.timesAt(path), note)
   const readAs = (type: FieldType) => {
     if (type === own) return is(value)
+    if (type === 'date') return hasText ? dayOf(text, reading, () => reading.timesAt(path), note) : undefined
     if (own === 'number' && type === 'string' && typeof written?.() === 'string') return is(written())
     // The decimal mark of the file does not apply to a number of JSON.
     if (own === 'number' && type === 'bigint') return Number.isSafeInteger(value) ? is(BigInt(text)) : undefined
-    return hasText ? read({ text, line: reading.line }, type, reader, reading) : undefined
+    return hasText ? read({ text, line: reading.line }, type, reader) : undefined
   }
-  const refusal = (type: FieldType) => isNo(type, hasText ? text : valueToText(value))
+  const refusal = (type: FieldType, otherFix = '') =>
+    invalidValue(isNo(type, hasText ? text : valueToText(value), otherFix))
+  /** The meanings in the only type that is tried. */
+  function* fixed(type: FieldType): Generator<Result<unknown>> {
+    const meaning = readAs(type)
+    if (meaning !== undefined) return yield meaning
+    if (!isCell && (type === 'json' || (isInferred && (type !== 'date' || own !== 'string')))) return yield is(value)
+    const time = type === 'date' ? asTime() : undefined
+    if (!time?.ok) return yield time ?? refusal(type, `, or give "${nameOf(path)}" another --type`)
+    yield is(new Date(time.value))
+    // The schema may make the date itself, and take only the number.
+    if (own === 'number') yield is(value)
+  }
   // A list cannot leave an element out.
   const missing = (typeof path.at(-1) === 'number' ? [null] : [undefined, null]).map(is)
   function* meanings(): Field['meanings'] {
@@ -154,19 +190,19 @@ export function fieldAt(
     }
     // PostgreSQL and MySQL write a backslash of a text twice, so this is no text of theirs.
     if (isCell && text.trim() === '\\N' && (isInferred || type !== 'string')) return void (yield* missing.toReversed())
-    const wouldChange = isInferred && (type === 'number' || type === 'bigint') && reader.isCode(text)
+    const isNumber = isInferred && isNumeric(type)
+    const hasOtherMark = isNumber && mark !== undefined && lacksMark(text, mark)
+    const wouldChange = hasOtherMark || (isNumber && isCode(text))
     if (wouldChange && isFixed && isCell) {
       const name = nameOf(path)
-      const fix = `add --type "${name}=string" or "${name}=${type}"`
-      return void (yield invalidValue(`${text} would change as a ${type}, which the stored documents have; ${fix}`))
+      const cause = hasOtherMark
+        ? `is no number with a decimal ${mark}, which its column has`
+        : `would change as a ${type}, which the stored documents have`
+      return void (yield invalidValue(`${text} ${cause}; add --type "${name}=string" or "${name}=${type}"`))
     }
     // The type of a list is that of its elements.
     const first = wouldChange || Array.isArray(value) ? own : (type ?? own)
-    if (isFixed && (first === 'string' || !isNull(text)))
-      yield readAs(first) ??
-        (!isCell && (first === 'json' || (isInferred && (first !== 'date' || own !== 'string')))
-          ? is(value)
-          : refusal(first))
+    if (isFixed && (first === 'string' || !isNull(text))) yield* fixed(first)
     for (const one of isFixed ? [] : new Set([first, ...fieldTypes])) {
       const meaning = readAs(one)
       if (meaning !== undefined) yield meaning
@@ -176,15 +212,12 @@ export function fieldAt(
   return {
     path,
     isCell,
+    text,
     meanings: meanings(),
-    as(type) {
-      // The schema may take a number for the milliseconds of a date. 20260201 is no such text.
-      if (type === 'date' && /^\d{13}$/.test(text)) return is(Number(text))
-      if (type === 'date' && isNoTime(value)) return invalidValue(noTime(value))
-      return readAs(type) ?? (own === 'string' || own === 'json' ? refusal(type) : is(value))
-    },
-    note: (kind, predicate) =>
-      reader.once(reading.line, kind, `${text || 'a value'} in "${nameOf(path)}" ${predicate}`),
+    as: type =>
+      readAs(type) ?? (own === 'string' || own === 'json' ? (converted(text, type) ?? refusal(type)) : is(value)),
+    asTime,
+    note,
     partsOf: meaning => partsOf(path, meaning, reading, own === 'string' ? writtenIn(text) : written),
   }
 }

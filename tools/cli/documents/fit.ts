@@ -11,8 +11,11 @@ import { fieldOf, isRecord } from '../../../src/collections/format/values.ts'
 import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
+import { isNull } from '../csv/census.ts'
+import { isOddTime } from '../csv/time-census.ts'
 import { fieldTypes } from '../import-input.ts'
-import { type Field, isBlank, isNoTime, nameOf, noTime, typeOf } from './fields.ts'
+import { type Field, isBlank, isNo, nameOf, typeOf } from './fields.ts'
+import { noTime } from './times.ts'
 import { Trials, twinsOf } from './trials.ts'
 import type { Validator } from './validator.ts'
 
@@ -87,11 +90,12 @@ class Choice {
   /** The first meanings of a cell are its text and what that looks like. Either may be intended. */
   get failure(): string {
     const [first = '', second = first] = this.causes
-    if (this.field.isCell && isBlank(this.value)) return `${first} (the cell is empty)`
-    if (this.field.isCell && this.value === undefined)
-      return `${first} (the cell is a null mark; if it is text, add --type "${nameOf(this.field.path)}=string")`
+    const { isCell, text, path } = this.field
+    if (isCell && isBlank(text)) return `${first} (the cell is empty)`
+    if (isCell && isNull(text))
+      return `${first} (the cell is a null mark; if it is text, add --type "${nameOf(path)}=string")`
     if (first === second) return first
-    return this.field.isCell ? `${second} (read in another way, ${first})` : `${first} (read in another way, ${second})`
+    return isCell ? `${second} (read in another way, ${first})` : `${first} (read in another way, ${second})`
   }
 
   /** Returns the failure of a part that has no meaning. */
@@ -130,9 +134,11 @@ export async function fitToSchema(row: Field, schema: Validator | undefined): Pr
 }
 
 function replaced({ path }: Field, hasPlace: boolean, made: unknown): Refusal {
-  const fix = 'correct the value, or name the types of its fields with --type'
+  const fix = 'write a valid value or the fallback itself, or name the types of its fields with --type'
   return { path, message: `the schema would store its fallback${hasPlace ? ` ${inspect(made)}` : ''}; ${fix}` }
 }
+
+const unsure = 'if the value is valid, pass --rules'
 
 function dropped({ path }: Field): Refusal {
   const message = `the schema has no field "${nameOf(path)}"; to leave it out, add --type "${nameOf(path)}=skip"`
@@ -163,32 +169,30 @@ class Losses {
    */
   async find(choice: Choice, made: unknown, hasPlace: boolean): Promise<string | undefined> {
     const { field, value } = choice
-    if (isNoTime(value) && made instanceof Date && made.getTime() === Number(value))
-      return `${field.path.join('.')}: ${noTime(value)}`
+    const isOdd = typeof value === 'boolean' || (typeof value === 'number' && value !== 0 && isOddTime(value))
+    if (isOdd && made instanceof Date && made.getTime() === Number(value)) {
+      const time = field.asTime() ?? noTime(value)
+      if (!time.ok) return `${field.path.join('.')}: ${time.error.message}`
+    }
     const isShaped = choice.parts.size > 0 && choice.isShapedLike(made)
     if (value === undefined ? made !== undefined || this.saysUndefined : !choice.isKeptIn(made)) {
       const trials = await Trials.of(this.schema, this.row, field.path)
       if (await trials.isIgnored()) {
-        // A fallback may fill a missing value, and a transform may count a list or take a part.
-        const isMerged = !hasPlace && typeof field.path.at(-1) === 'number'
-        if (value === undefined || (isMerged && (await trials.isUnread()))) return undefined
-        const seemsValid =
-          hasPlace && (folded(choice.input) === folded(made) || this.schema.isValid?.(field.path, value))
-        const meanings = seemsValid && typeof value === 'string' ? fieldTypes.map(type => field.as(type)) : []
-        if (seemsValid && (await trials.isLike(...meanings.flatMap(one => (one.ok ? [one.value] : [])))))
-          return void field.note('fallback', `is stored as ${inspect(made)}, which is also the schema's fallback`)
-        return void this.refusals.push(hasPlace || isMerged ? replaced(field, hasPlace, made) : dropped(field))
+        const refusal = await this.ofIgnored(choice, made, hasPlace, trials)
+        if (refusal !== undefined) this.refusals.push(refusal)
+        return undefined
       }
       if (value === undefined || value === null || isBlank(value)) {
-        const message = `the schema would turn a missing value into ${hasPlace ? inspect(made) : 'another value'}`
+        const result = hasPlace ? inspect(made) : 'another value'
+        const message = `the schema would turn a missing value into ${result}; give the field a default, or make it optional`
         if (await trials.isInvented()) this.refusals.push({ path: field.path, message })
         return undefined
       }
       const to = isShaped && isRecord(value) ? undefined : await trials.conversion(field.isCell ? made : undefined)
       if (to !== undefined) {
-        const meant = field.as(to.type)
+        const meant = (to.type === 'date' ? field.asTime() : undefined) ?? field.as(to.type)
         if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
-        const text = meant.value instanceof Date ? meant.value.toISOString() : String(meant.value)
+        const text = to.type === 'date' ? new Date(meant.value as Date | number).toJSON() : String(meant.value)
         return void this.coerced.set(choice, to.takesText ? text : meant.value)
       }
       // A schema that checks the form of a text before it converts it takes no other spelling.
@@ -203,6 +207,41 @@ class Losses {
       Array.from(choice.parts, ([step, part]) => this.find(part, fieldOf(within, step), Object.hasOwn(within, step))),
     )
     return failures.find(failure => failure !== undefined)
+  }
+
+  /** Judges a value that has the same result as one that no schema can read. */
+  private async ofIgnored(
+    choice: Choice,
+    made: unknown,
+    hasPlace: boolean,
+    trials: Trials,
+  ): Promise<Refusal | undefined> {
+    const { field, value } = choice
+    const { path } = field
+    // A fallback may fill a missing value, and a transform may count a list or take a part.
+    const isMerged = !hasPlace && typeof path.at(-1) === 'number'
+    if (value === undefined || (isMerged && (await trials.isUnread()))) return undefined
+    if (!hasPlace && path.length === 1) return dropped(field)
+    const isDropped = !hasPlace && !isMerged
+    const refusal = replaced(field, hasPlace, made)
+    const isRespelled = hasPlace && folded(choice.input) === folded(made)
+    if (!isRespelled && !isDropped && (value === null || isBlank(value))) return refusal
+    // Another meaning of the text may have an effect.
+    const meanings = typeof value === 'string' ? fieldTypes.map(type => field.as(type)) : []
+    if (!(await trials.isLike(...meanings.flatMap(one => (one.ok ? [one.value] : []))))) return refusal
+    if (!isRespelled) {
+      const { fallsBack } = await this.schema.validate({ input: this.row.input, doubted: path })
+      if (fallsBack ?? !isDropped) return fallsBack ? refusal : { path, message: `${refusal.message}; ${unsure}` }
+      // A number of JSON is true unless it is zero. A text such as "off" may mean false.
+      if (await trials.takesTruth())
+        return typeof value === 'number' && !field.isCell
+          ? undefined
+          : { path, message: isNo('boolean', field.text || shown(value)) }
+    }
+    const result = hasPlace ? `is stored as ${inspect(made)}, which is also` : 'has the same result as'
+    if (isDropped) field.note('dropped', 'is left out, because the schema ignores that field')
+    else field.note('fallback', `${result} the schema's fallback`)
+    return undefined
   }
 
   /** Spares most rows a trial for each empty cell. */

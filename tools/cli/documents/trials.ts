@@ -120,6 +120,11 @@ export class Trials {
     return inspect(output, { depth: null, maxArrayLength: null }).includes(marker)
   }
 
+  /** Whether an ignored value counts as true, as every text does for `z.coerce.boolean`. */
+  async takesTruth(): Promise<boolean> {
+    return (await this.isLike(true)) && !(await this.isLike(0)) && this.areAlike(false, 0)
+  }
+
   /** Whether an ignored value has no effect in other types either, unlike one with a fallback. */
   isUnread(): Promise<boolean> {
     return this.isLike(false, 1, new Date(0))

@@ -9,8 +9,6 @@ import {
   type Validated,
   validateWith,
 } from '../../../platform/node/hosting/schemas.ts'
-import type { Path } from '../../../src/collections/format/values.ts'
-import { resultAtOnce } from '../../../src/collections/schema/validation.ts'
 import { type CollectionDefinition, HarmonyError, isHarmonyError } from '../../../src/index.ts'
 import type { CollectionOption } from '../document-commands.ts'
 import type { ImportOptions } from '../import-input.ts'
@@ -18,18 +16,9 @@ import type { ImportOptions } from '../import-input.ts'
 export interface Validator {
   /** The names of the fields, as far as the schema tells them. */
   readonly fields: readonly string[]
-  /** True if the field accepts the value without its fallback. Only a local schema of Zod tells. */
-  isValid?(path: Path, value: unknown): boolean
   /** @throws HarmonyError if the server does not answer. */
   validate(candidate: Candidate): Promise<Validated>
 }
-
-interface ZodPart {
-  readonly shape?: Record<string, ZodPart>
-  readonly element?: ZodPart
-  removeCatch?(): CollectionDefinition['schema']
-}
-const partOf = (outer: ZodPart | undefined, step: Path[0]) => outer?.shape?.[step] ?? outer?.element
 
 /** Limits one request, because the server's users wait while it validates. */
 const candidatesMax = 250
@@ -37,10 +26,6 @@ const candidatesMax = 250
 /** @param server Must accept the document too, because the rules file may be outdated. */
 export const validatorOf = (schema: CollectionDefinition['schema'], server: Validator | undefined): Validator => ({
   fields: fieldNamesOf(schema),
-  isValid(path, value) {
-    const inner = path.reduce(partOf, schema as ZodPart)?.removeCatch?.()
-    return inner !== undefined && typeof value !== 'object' && 'value' in (resultAtOnce(inner, value) ?? {})
-  },
   async validate(candidate) {
     const own = await validateWith(schema, candidate)
     if (server === undefined || own.output === undefined) return own
