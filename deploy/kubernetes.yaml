@@ -160,6 +160,10 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: harmonydb
+  annotations:
+    # A call may be this large. Controllers that are built on nginx allow 1 MiB by default.
+    nginx.ingress.kubernetes.io/proxy-body-size: 20m
+    nginx.org/client-max-body-size: 20m
 spec:
   tls:
     - hosts: [app.example]

@@ -12,6 +12,10 @@ import { dirname, join } from 'node:path'
 import { text as textIn } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { defineRules, generateSecret } from '../../platform/node/entry.ts'
+import { createHost } from '../../platform/node/hosting/entry.ts'
+import { listen } from '../../platform/node/listener.ts'
+import { batchBytesMax, valueBytesMax } from '../../src/core-ports/limits.ts'
 import { createProgram } from '../../tools/cli/program.ts'
 import { isDeep } from '../support/seeds.ts'
 import { temporaryFolder } from './cli-kit.ts'
@@ -58,6 +62,15 @@ describe('the command in', () => {
 
   test('a file with an unknown flag would fail', () =>
     expect(optionsOf(['host', '--rules=rules.ts', '--cells=a'])).rejects.toThrow('unknown option'))
+})
+
+test.each([
+  ['nginx.conf', /^ {4}client_max_body_size (\d+)m;/gm],
+  ['kubernetes.yaml', /body-size: (\d+)m$/gm],
+  ['../docs/guides/deploy.md', /client_max_body_size (\d+)m;/g],
+])('%s admits the body of the largest transaction', (name, setting) => {
+  const sizes = [...textOf(name).matchAll(setting)].map(([, mebibytes]) => Number(mebibytes) * 2 ** 20)
+  expect(new Set(sizes)).toEqual(new Set([batchBytesMax]))
 })
 
 describe.runIf(isDeep)('the programs that read them', () => {
@@ -141,6 +154,40 @@ describe.runIf(isDeep)('the programs that read them', () => {
     expect([await post('/rooms/a'), served]).toEqual([503, []])
     ready.add(2)
     await expect.poll(() => post('/rooms/a'), { timeout: 20_000, interval: 250 }).toBe(200)
+  })
+
+  test.for([
+    ['as it stands', 'location / {'],
+    ['with a higher limit for calls', 'location / { client_max_body_size 64m;'],
+  ] as const)('nginx passes on each call that a host takes, %s', async ([title, location], { skip }) => {
+    const nginx = find('nginx') ?? skip()
+    const plenty = 2 ** 30
+    const rules = defineRules({
+      version: 1,
+      authenticate: async () => ({ sub: 'ada', expiresMs: Date.now() + 3_600_000 }),
+      guests: { limits: { messageBytes: plenty, ruleMs: plenty, busyMsPerSecond: plenty, busyMsBurst: plenty } },
+      calls: { measure: (_, text: string) => text.length },
+    })
+    const host = await createHost({ dir: folder.in(title), key: generateSecret(), rules, control: false })
+    const server = http.createServer()
+    host.attach(server)
+    const { local, close } = await listen(server, '127.0.0.1', 0, 'port')
+    onTestFinished(() => host.close().then(close))
+    await host.rooms.create('hall')
+    const [port] = await freePorts(1)
+    const text = nginxText(port!).replace(/127\.0\.0\.1:878\d/g, local)
+    writeFileSync(folder.in('nginx.conf'), text.replace('location / {', location))
+    started(nginx, [...nginxFlags(), '-g', 'daemon off; master_process off;'])
+    await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/ready`)).status).toBe(200)
+    async function measure(length: number, token = 'short') {
+      const request = { method: 'POST', headers: { authorization: `Bearer ${token}` }, body: `"${'x'.repeat(length)}"` }
+      const response = await fetch(`http://127.0.0.1:${port}/rooms/hall/calls/measure`, request)
+      return `${response.status} ${await response.text()}`
+    }
+    for (const length of [1_500_000, valueBytesMax - 100]) expect.soft(await measure(length)).toBe(`200 ${length}`)
+    expect.soft(await measure(valueBytesMax + 1)).toMatch(/^413 {"code":"TOO_LARGE"/)
+    expect.soft(await measure(1, 't'.repeat(15_000))).toBe('200 1')
+    expect.soft(await measure(batchBytesMax)).toMatch(/^413 /)
   })
 
   test('caddy validate', async ({ skip }) => {
