@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
 import { open } from '../../platform/node/entry.ts'
+import { repeatedSeries } from '../support/metrics-series.ts'
 import { secret } from '../support/room-secret.ts'
 import { bundle, eventOf, type Listening, startServe, temporaryFolder, type Watched } from './cli-kit.ts'
 
@@ -57,7 +58,8 @@ test('a host runs TypeScript, has metrics, lets watches outlast SIGTERM, and not
   const namesIn = (start: RegExp) => [...new Set(lines.flatMap(line => start.exec(line)?.[1] ?? []))]
   const sampled = namesIn(/^(\w+_duration_seconds|\w+)/)
   expect(namesIn(/^# HELP (\w+) \S/)).toEqual(sampled)
-  expect(namesIn(/^# TYPE (\w+) (gauge|counter|histogram)$/)).toEqual(sampled)
+  expect(namesIn(/^# TYPE (\w+) (gauge|counter|histogram|untyped)$/)).toEqual(sampled)
+  expect(repeatedSeries(lines.join('\n'))).toEqual([])
   const headers = { 'x-forwarded-host': 'shop.example', 'x-forwarded-proto': 'https' }
   const proxied = await (await fetch(new URL('guest.json', host.url), { headers })).json()
   expect(proxied).toEqual({ guest: `wss://shop.example/guest#${guest.split('#')[1]}` })
