@@ -1,12 +1,14 @@
 /**
  * Lets the HTML of a page ask for all that its call of `open` will load, and start the worker.
- * Otherwise the browser learns of those files only when the app's script runs.
+ * Otherwise the browser learns of those files only when the app's script runs. Both are preloads,
+ * so `build.modulePreload` decides on them.
  */
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import type { HtmlTagDescriptor, Plugin, ResolvedConfig, Rollup } from 'vite'
+import { addressIn, rootOfScripts, urlInPage } from './built-urls.ts'
 import { type OpenCall, openCallsOf } from './open-calls.ts'
-import { browserFile, chunksOf, chunkWith, withImports, workerIn } from './package-files.ts'
+import { browserFile, chunksOf, chunkWith, withImports, workerFile, workerIn } from './package-files.ts'
 
 const isClient = (options: readonly string[]): boolean => options.some(name => /^cluster\.(guest|host)$/.test(name))
 
@@ -29,16 +31,44 @@ function partsFor(options: readonly string[]): string[] {
   return Object.entries(needed).flatMap(([part, isNeeded]) => (isNeeded ? part : []))
 }
 
-/**
- * What Vite has put before the names of the page's scripts. It may be relative, or of another
- * origin. If the page's own chunk only imports, Vite names the imported ones in its place.
- */
-function baseIn(html: string, loaded: readonly Rollup.OutputChunk[]): string | undefined {
-  for (const [, address] of html.matchAll(/<script [^>]*type="module" crossorigin src="([^"]+)"/g)) {
-    const chunk = loaded.find(({ fileName }) => address!.endsWith(`/${fileName}`))
-    if (chunk !== undefined) return address!.slice(0, -chunk.fileName.length)
-  }
-  return undefined
+interface Page {
+  /** Its path in the build. */
+  readonly name: string
+  readonly html: string
+  readonly bundle: Rollup.OutputBundle
+  readonly chunk: Rollup.OutputChunk
+}
+
+/** The app's function may also rename files, and add others. */
+function preloaded(config: ResolvedConfig, { name, chunk }: Page, files: string[]): string[] {
+  // Vite 5 has no environments.
+  const { modulePreload } = (config.environments?.client ?? config).build
+  if (modulePreload === false) return []
+  return modulePreload.resolveDependencies?.(chunk.fileName, files, { hostId: name, hostType: 'html' }) ?? files
+}
+
+const linksTo = (config: ResolvedConfig, page: Page, files: string[]): HtmlTagDescriptor[] =>
+  preloaded(config, page, files)
+    .flatMap(file => urlInPage(config, page.name, file) ?? [])
+    .filter(href => !page.html.includes(`"${href}"`))
+    // The app's own script comes first.
+    .map(href => ({ tag: 'link', attrs: { rel: 'modulepreload', crossorigin: true, href }, injectTo: 'body' }))
+
+/** `open` takes the early worker only if that has the very address which its own script names. */
+function urlOfWorker(config: ResolvedConfig, { html, bundle, chunk }: Page, worker: string): string | undefined {
+  const host = chunksOf(bundle).find(({ moduleIds }) => moduleIds.includes(`${workerFile()}?url`))
+  const address = host && addressIn(config, 'js', host.fileName, worker)
+  if (address?.type === 'fixed') return address.url
+  const root = address?.type === 'relative' ? rootOfScripts(html, withImports(bundle, [chunk])) : undefined
+  return root && root + worker
+}
+
+function startOfWorker(config: ResolvedConfig, page: Page, starter: string): HtmlTagDescriptor[] {
+  const worker = workerIn(page.bundle, config.root)!
+  if (!preloaded(config, page, [worker]).includes(worker)) return []
+  const [src, url] = [urlInPage(config, page.name, starter), urlOfWorker(config, page, worker)]
+  if (src === undefined || url === undefined) return []
+  return [{ tag: 'script', attrs: { async: true, crossorigin: true, src, 'data-worker': url }, injectTo: 'head' }]
 }
 
 export function earlyLoadingPlugin(): Plugin {
@@ -71,34 +101,21 @@ export function earlyLoadingPlugin(): Plugin {
         ? this.getFileName(this.emitFile({ type: 'asset', name, originalFileName, source: readFileSync(file) }))
         : undefined
     },
-    transformIndexHtml(html, { bundle, chunk }) {
+    transformIndexHtml(html, { path, bundle, chunk }) {
       if (bundle === undefined || chunk === undefined) return []
       const loaded = withImports(bundle, [chunk])
       const options = optionsIn(loaded)
-      const base = baseIn(html, loaded)
-      if (base === undefined || options.length === 0) return []
+      if (options.length === 0) return []
       const sorts = loaded.some(({ code }) => /\balphabetical\s*:/.test(code))
       const parts = [...options.flatMap(partsFor), ...(sorts ? ['text-rules'] : [])]
       const later = withImports(
         bundle,
         parts.flatMap(part => chunkWith(bundle, part) ?? []),
       )
-      const links = (config.build.modulePreload === false ? [] : later.filter(one => !loaded.includes(one))).map(
-        ({ fileName }): HtmlTagDescriptor => ({
-          tag: 'link',
-          attrs: { rel: 'modulepreload', crossorigin: true, href: base + fileName },
-          // The app's own script comes first.
-          injectTo: 'body',
-        }),
-      )
-      if (starter === undefined || !options.some(runsWorker)) return links
-      const attrs = {
-        async: true,
-        crossorigin: true,
-        src: base + starter,
-        'data-worker': base + workerIn(bundle, config.root),
-      }
-      return [{ tag: 'script', attrs, injectTo: 'head' }, ...links]
+      const files = later.filter(one => !loaded.includes(one)).map(({ fileName }) => fileName)
+      const page = { name: path.slice(1), html, bundle, chunk }
+      const start = starter !== undefined && options.some(runsWorker) ? startOfWorker(config, page, starter) : []
+      return [...start, ...linksTo(config, page, files)]
     },
   }
 }

@@ -2,13 +2,15 @@
  * Adds a service worker to a build. It stores all files of the build, because the database loads
  * its parts only when it needs them, which may be without a network.
  *
- * A build has the database's core three times. Only the worker's file is downloaded: the same text
- * as a string is made from it, and the core for `worker: false` is left out if no call can use it.
+ * A build has the database's core three times. Only the worker's file is stored: the same text as a
+ * string is made on request, and the core for `worker: false` is left out if no call can use it.
  */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join, posix, resolve } from 'node:path'
 import type { Plugin, ResolvedConfig, Rollup } from 'vite'
+import { baseIn, isFullUrl, rootFrom } from './built-urls.ts'
+import { FilePlaces } from './file-places.ts'
 import { openCallsOf } from './open-calls.ts'
 import { chunkWith, partOf, workerIn } from './package-files.ts'
 
@@ -19,9 +21,13 @@ const registerFile = 'register-service-worker.js'
  * A browser looks for a new build only some time after a navigation. A page may meanwhile store
  * data which the stored page cannot read, so it asks at once. An outdated page asks again and
  * again, because pages are published after their hosts.
+ *
+ * This script may come from a CDN, but a service worker must have the origin of its page.
  */
 const registerText = `{
-  const registering = navigator.serviceWorker?.register(new URL('${workerFile}', document.currentScript.src))
+  const { src, dataset } = document.currentScript
+  const root = new URL(src).origin === location.origin ? src : new URL(dataset.root, location.href)
+  const registering = navigator.serviceWorker?.register(new URL('${workerFile}', root))
   const update = () => registering?.then(registration => registration.update()).catch(() => {})
   if (navigator.serviceWorker?.controller) update()
   addEventListener('harmonydb outdated', () => update() && setInterval(update, 60000), { once: true })
@@ -31,9 +37,15 @@ const registerText = `{
 export function serviceWorkerPlugin(): Plugin {
   let config: ResolvedConfig
   let mayRunOnPage = true
+  const places = new FilePlaces()
   return {
     name: 'harmonydb:service-worker',
     apply: (_, { command, isSsrBuild }) => command === 'build' && !isSsrBuild,
+    config: {
+      order: 'post',
+      handler: ({ experimental: { renderBuiltUrl } = {} }) =>
+        renderBuiltUrl && { experimental: { renderBuiltUrl: places.observed(renderBuiltUrl) } },
+    },
     configResolved(resolved) {
       config = resolved
     },
@@ -41,9 +53,12 @@ export function serviceWorkerPlugin(): Plugin {
       mayRunOnPage =
         error !== undefined || (await openCallsOf(this)).some(one => one.options?.includes('worker') ?? true)
     },
-    transformIndexHtml(_, { path }) {
-      const base = config.base === './' ? `${posix.relative(posix.dirname(path), '/') || '.'}/` : config.base
-      return [{ tag: 'script', attrs: { src: base + registerFile, async: true }, injectTo: 'body' }]
+    transformIndexHtml(html, { path, bundle, chunk }) {
+      if (bundle && chunk) places.notePage(html, bundle, chunk)
+      const page = path.slice(1)
+      const src = baseIn(config, page) + registerFile
+      const attrs = { src, async: true, 'data-root': isFullUrl(src) && rootFrom(page) }
+      return [{ tag: 'script', attrs, injectTo: 'body' }]
     },
     writeBundle({ dir, entryFileNames, chunkFileNames, assetFileNames }, bundle) {
       const folder = resolve(config.root, dir ?? config.build.outDir)
@@ -59,15 +74,20 @@ export function serviceWorkerPlugin(): Plugin {
       // A worker takes its policies from the headers of its own script, which a copy would outlive.
       const copied = immutable.filter(file => bundle[file]!.type === 'chunk' || !/\.m?js$/.test(file))
       const namedIn = (page: Buffer) => immutable.map(file => posix.basename(file)).filter(name => page.includes(name))
+      const urlsOf = (file: string) => (isPage(file) ? [] : places.urlsOf(config, file, bundle[file]?.type === 'chunk'))
       const build = {
         id: hash.digest('hex').slice(0, 16),
         files,
         immutable,
+        urls: Object.fromEntries(
+          files.map(file => [file, urlsOf(file)] as const).filter(([, urls]) => urls.length > 0),
+        ),
+        computed: immutable.filter(file => places.isComputed(config, file)),
         digests: Object.fromEntries(copied.map(file => [file, digestOf(read(file))])),
         worker: workerIn(bundle, config.root),
         inlinedWorker: fileOfPart(bundle, 'inlined-worker'),
         required: built.filter(file => /\.(html|m?js|css|wasm)$/.test(file)),
-        pages: Object.fromEntries(files.filter(file => /\.html?$/.test(file)).map(file => [file, namedIn(read(file))])),
+        pages: Object.fromEntries(files.filter(isPage).map(file => [file, namedIn(read(file))])),
       }
       writeFileSync(join(folder, workerFile), `const build = ${JSON.stringify(build)}\n${workerText}`)
     },
@@ -87,6 +107,7 @@ const digestBytes = 9
 const digestOf = (content: Buffer): string =>
   createHash('sha256').update(content).digest().toString('base64', 0, digestBytes)
 
+const isPage = (file: string): boolean => /\.html?$/.test(file)
 const hashedName = /[-./][\w-]{8,}\.(?!html?$)\w+$/
 /** Source maps, and hidden files. */
 const unused = /\.map$|(^|\/)\./
@@ -104,6 +125,8 @@ const filesIn = (folder: string): string[] =>
  * still run it, and an update copies the unchanged files from it. A failed installation changes
  * nothing, and the browser retries it at the next visit.
  *
+ * Each file is stored under its path in the build, wherever pages load it from.
+ *
  * The precache of Workbox would not replace this: it fails on one missing file, serves the former
  * page first, and deletes the files of open tabs.
  */
@@ -112,7 +135,8 @@ const prefix = 'harmonydb ' + scope.pathname + ' '
 const own = prefix + build.id
 const others = async () => (await caches.keys()).filter(name => name.startsWith(prefix) && name !== own)
 const addressOf = file => './' + file.split('/').map(encodeURIComponent).join('/')
-const storedIn = (cacheName, file) => caches.match(addressOf(file), { cacheName, ignoreVary: true })
+const entryIn = (cacheName, file) => caches.match(addressOf(file), { cacheName, ignoreVary: true })
+const storedIn = async (cacheName, file) => (await entryIn(cacheName, file)) ?? inlined(cacheName, file)
 const networkMsMax = 3000
 
 // Many web hosts answer an unknown path with the page, and status 200.
@@ -120,14 +144,14 @@ const isFallback = (file, { headers }) => !(file in build.pages) && /^text.html/
 
 oninstall = event => event.waitUntil(install())
 async function install() {
-  const worker = build.worker && download(build.worker)
-  const responseFor = file =>
-    file === build.worker ? worker : file === build.inlinedWorker && worker ? worker.then(inlined) : download(file)
+  const responseFor = file => (file === build.inlinedWorker && build.worker ? undefined : download(file))
   const responses = await Promise.all(build.files.map(responseFor))
   // After a rollback this build's cache already exists. Recreating it makes it the newest.
   await caches.delete(own)
   const cache = await caches.open(own)
   await Promise.all(responses.map((response, i) => response && cache.put(addressOf(build.files[i]), response)))
+  // A later build does not know these names, but serves this one's tabs.
+  if (build.inlinedWorker && build.worker) await cache.put(addressOf(build.inlinedWorker + '.from'), new Response(build.worker))
   await skipWaiting()
 }
 
@@ -135,7 +159,16 @@ async function download(file) {
   // A plugin may change a file after its name was hashed, so the content decides.
   const kept = file in build.digests && (await keptCopy(await others(), file))
   if (kept && (await digestOf(kept.clone())) === build.digests[file]) return kept
-  const response = await fetch(addressOf(file), { cache: 'no-cache' })
+  for (const url of build.urls[file] ?? []) {
+    // A CDN may allow no CORS, or a policy no connection to it.
+    const response = await downloadFrom(url, file).catch(() => undefined)
+    if (response !== undefined) return response
+  }
+  return downloadFrom(addressOf(file), file)
+}
+
+async function downloadFrom(url, file) {
+  const response = await fetch(url, { cache: 'no-cache' })
   const body = await response.blob()
   const text = file in build.pages ? await body.text() : undefined
   const isRight = text === undefined ? !isFallback(file, response) : build.pages[file].every(name => text.includes(name))
@@ -150,8 +183,11 @@ async function digestOf(response) {
   return btoa(String.fromCharCode(...new Uint8Array(digest, 0, ${digestBytes})))
 }
 
-async function inlined(worker) {
-  const script = (await worker.clone().text()).replace(/export ?{};?\\s*$/, '')
+async function inlined(cacheName, file) {
+  const from = await entryIn(cacheName, file + '.from')
+  const worker = from && (await entryIn(cacheName, await from.text()))
+  if (worker === undefined) return undefined
+  const script = (await worker.text()).replace(/export ?{};?\\s*$/, '')
   const headers = { 'content-type': 'text/javascript; charset=utf-8' }
   return new Response('export const workerScript = ' + JSON.stringify(script), { headers })
 }
@@ -162,11 +198,21 @@ async function activate() {
   await clients.claim()
 }
 
+const withoutFragment = url => new URL(url, scope).href.split('#')[0]
+const byUrl = new Map(Object.entries(build.urls).flatMap(([file, urls]) => urls.map(url => [withoutFragment(url), file])))
+
+function fileAt(url) {
+  const { pathname } = new URL(url)
+  // Wherever an app's script looks for it, a path with a hash is the same file.
+  const file = byUrl.get(withoutFragment(url)) ?? build.computed.find(file => pathname.endsWith(encodeURI('/' + file)))
+  if (file !== undefined || !url.startsWith(scope.href)) return file
+  return decodeURIComponent(pathname.slice(scope.pathname.length)).replace(/(^|\\/)$/, '$1index.html')
+}
+
 onfetch = event => {
   const { request } = event
-  if (request.method !== 'GET' || !request.url.startsWith(scope.href)) return
-  const path = new URL(request.url).pathname.slice(scope.pathname.length)
-  const file = decodeURIComponent(path).replace(/(^|\\/)$/, '$1index.html')
+  const file = request.method === 'GET' ? fileAt(request.url) : undefined
+  if (file === undefined) return
   if (build.files.includes(file) && !build.immutable.includes(file)) event.respondWith(networkFirst(request, file))
   else if (${hashedName}.test(file)) event.respondWith(storedFirst(request, file))
 }
