@@ -48,7 +48,8 @@ function assertWhereFits(definition: Definition, where: Fields, at: string): voi
     if (isArray(test))
       for (const [i, one] of test.entries()) assertWhereFits(definition, one as Fields, `${at}.or[${i}]`)
     if (!isRecord(test)) continue
-    assertBoundsFit(definition, field, test, `${at}.${field}.`)
+    // A search box may ask every column, and no conversion gives a prefix to another type.
+    assertBoundsFit(definition, field, { ...test, startsWith: undefined }, `${at}.${field}.`)
     if (isRecord(test['not'])) assertBoundsFit(definition, field, test['not'], `${at}.${field}.not.`)
   }
 }
@@ -70,7 +71,7 @@ function assertLastFits(definition: Definition, field: string, last: Fields): vo
   // A missing id has an error of its own.
   if (value === null && field !== definition.key && tree.isRequired(field) && !mayBeStored())
     throw invalid(
-      `after.${field} is missing, but the query sorts by it, and "${definition.name}" requires it; pass the whole last document, or the cursor from page`,
+      `after.${field} is missing, but the query sorts by it, and "${definition.name}" requires it; pass the whole last document or the cursor from page, or leave out after for the first page`,
     )
   const isSingle = value !== null && !isArray(value) && !(value instanceof Set)
   for (const one of isSingle ? [value] : valuesOf(field)(last)) assertFits(definition, field, one, `after.${field}`)
@@ -84,6 +85,6 @@ export function assertFits({ name, schema }: Definition, field: string, value: u
   if (types.length === 0 || types.includes(type)) return
   const wanted = types.map(one => titles[one]).join(' or ')
   throw invalid(
-    `${at} is ${shown(value)}, but ${field} in "${name}" is ${wanted}; convert a value that came through JSON or a URL back to its type`,
+    `${at} is ${shown(value)}, but ${field} in "${name}" is ${wanted}; convert a value that came through JSON or a URL back to its type, or leave out this condition`,
   )
 }

@@ -6,6 +6,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { fieldOf, isSame, type Path } from '../format/values.ts'
 import { isReadable, mayLack, type Shape, type Side, shapesOf, type ValueType } from './field-types.ts'
+import { resultAtOnce } from './validation.ts'
 import { type Place, refusedNames, watchedRun } from './watched-fields.ts'
 
 const depthMax = 5
@@ -39,6 +40,13 @@ const namesOf = (shapes: readonly Shape[]): string[] =>
 /** Undefined unless the shapes have objects, and all of those have fixed names. */
 const fixedNames = (shapes: readonly Shape[]): string[] | undefined =>
   shapes.some(isObject) && !shapes.some(({ others }) => others === 'takes') ? namesOf(shapes) : undefined
+
+/** Whether this key of a map may have any value. */
+function missesPattern(one: Shape, key: Path[0]): boolean {
+  if (one.pattern === undefined || declares(one, `${key}`)) return false
+  const result = resultAtOnce(one.pattern as StandardSchemaV1, key)
+  return result === undefined || result.issues !== undefined
+}
 
 /** The schemas that these shapes have for a field or position. */
 const partsOf = (shapes: readonly Shape[], step: Path[0]): unknown[] =>
@@ -118,7 +126,7 @@ class FieldTree {
     let [schemas, value]: [unknown[], unknown] = [[this.schema], document]
     for (const step of path) {
       const shapes = this.shapes('input', schemas)
-      if (shapes.some(isUnknown)) return []
+      if (shapes.some(one => isUnknown(one) || missesPattern(one, step))) return []
       schemas = partsOf(this.fitting(shapes, value), step)
       value = fieldOf(value, step)
     }
@@ -199,7 +207,7 @@ class FieldTree {
       const place = this.placeNamed(field)
       const levels = this.along('output', place)
       const isOpen = place.some((step, i) =>
-        levels[i]!.some(one => one.others === 'takes' && !one.rest && !declares(one, step)),
+        levels[i]!.some(one => one.others === 'takes' && (!one.rest || one.pattern) && !declares(one, step)),
       )
       const shapes = isOpen || levels.flat().some(isUnknown) ? [] : levels.at(-1)!
       this.types.set(field, [...new Set(shapes.map(({ type }) => type))])

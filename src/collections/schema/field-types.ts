@@ -30,6 +30,8 @@ export interface Shape {
   readonly defaulted?: readonly unknown[]
   /** The schema of a list's elements, or of a map's values. */
   readonly rest?: unknown
+  /** If `rest` holds only for some keys of a map, the schema of those. Others have any value. */
+  readonly pattern?: unknown
   /** What an object does with other names. Undefined if it refuses or merely passes them. */
   readonly others?: 'takes' | 'strips' | undefined
 }
@@ -82,6 +84,8 @@ const ofZod: Reader = (schema, isInput, inner) => {
   }
   if (Array.isArray(options)) return inner(...options)
   if (out !== undefined) return isInput ? piped(inner(own['in']), inner(out)) : inner(out)
+  if (name === 'record' && own['mode'] === 'loose')
+    return [{ type: 'object', fields: {}, others: 'takes', rest: own['valueType'], pattern: own['keyType'] }]
   if (!isInput && name === 'set') return [{ type: 'list', rest: own['valueType'] }]
   if (name === 'record') return objectOf({}, 'takes', own['valueType'])
   if (isInput && name === 'lazy') return inner((own['getter'] as () => unknown)())
@@ -131,15 +135,20 @@ const ofArkType: Reader = (schema, isInput, inner) => {
   }
   if (kind !== 'intersection') return byName(domain ?? node['builtinName'])
   const { props = [], index, sequence, undeclared } = structure as ArkStructure
-  if (sequence !== undefined)
-    return [{ type: 'list', fields: { ...(sequence['prefix'] as Fields) }, rest: sequence['variadic'] }]
+  if (sequence !== undefined) {
+    const { prefix, defaultables, optionals, variadic, postfix } = sequence
+    const rest = (defaultables ?? optionals ?? postfix) === undefined ? variadic : undefined
+    return [{ type: 'list', fields: { ...(prefix as Fields) }, rest }]
+  }
   if (props.length === 0 && !index) return inner(proto ?? domain)
   const fields = Object.fromEntries(props.map(({ key, value }) => [key, value]))
   const rest = index?.length === 1 ? index[0]!['value'] : undefined
+  const signature = index?.[0]?.['signature'] as Fields | undefined
+  const pattern = rest === undefined || signature?.['domain'] === 'string' ? undefined : signature
   const optional = props.filter(({ kind }) => kind === 'optional').map(({ key }) => key)
   const defaulted = props.filter(prop => 'default' in (prop['inner'] as Fields)).map(({ key }) => key)
   const others = index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined
-  return [{ type: 'object', fields, others, rest, optional, defaulted }]
+  return [{ type: 'object', fields, others, rest, pattern, optional, defaulted }]
 }
 
 const readers: Readonly<Record<string, Reader>> = { zod: ofZod, valibot: ofValibot, arktype: ofArkType }

@@ -82,7 +82,7 @@ describe.each(Object.entries(schemas))('%s', (_, given) => {
       [{ where: { at: { gte: text, lte: text } } }, 'where.at.gte is'],
       [{ index: 'at', where: { id: { gt: '1' } } }, 'where.id.gt is'],
       [{ where: { or: [{ id: 1 }, { due: { not: { lt: text } } }] } }, 'where.or[1].due.not.lt is'],
-      [{ where: { 'trip.stops.at': { startsWith: '1970' } } }, 'where.trip.stops.at.startsWith is'],
+      [{ where: { 'trip.stops.at': { not: { startsWith: '1970' } } } }, 'where.trip.stops.at.not.startsWith is'],
       [{ where: { 'scores.ada': { gt: '1' } } }, 'where.scores.ada.gt is'],
       [{ orderBy: 'at', after: { id: 1 } }, 'after.at is missing'],
       [{ orderBy: { title: 'desc' }, after: { id: 1 } }, 'after.title is missing'],
