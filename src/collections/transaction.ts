@@ -346,6 +346,7 @@ function withoutLockedCatalog(access: TransactionAccess): ReadSource {
     ended: () => source.ended(),
     hasLoaded: source.hasLoaded,
     isPartial: source.isPartial,
+    lackScript: source.lackScript,
     pageOf: (request, lock) => source.pageOf(request, lock),
     // Only a transaction can lock.
     ...(source.lockOf === undefined ? {} : { lockOf: options => source.lockOf?.(options) }),

@@ -69,6 +69,14 @@ export interface LiveTracer {
 /** Empty unless the devtools are mounted. */
 export const tracing: { tracer?: LiveTracer } = {}
 
+/** The results of a page that need a script. No read waits for one, because all would wait. */
+export interface ResultScripts {
+  /** Returns the error that ends this read. The result is read again when the script has come. */
+  lack(result: LiveResult, loading: Promise<void>): unknown
+  /** Resolves when that later read is shown. Undefined unless the result awaits a script. */
+  untilRead(result: LiveResult): Promise<void> | undefined
+}
+
 /** What a result asks of its registry. */
 interface ResultKeeper {
   use(result: LiveResult): void
@@ -85,6 +93,8 @@ export class LiveResult extends Handle implements Live<unknown> {
   /** The listeners of components. */
   readonly views = new Set<() => void>()
   overlay: LiveOverlay | undefined
+  /** Set before the first read. */
+  scripts: ResultScripts | undefined
   value: unknown
   error: unknown
   private readonly keeper: ResultKeeper
@@ -109,8 +119,19 @@ export class LiveResult extends Handle implements Live<unknown> {
   }
 
   get ready(): Promise<unknown> {
+    const promise = this.whenCurrent()
+    if (!this.isReady) return promise
+    // React's `use` reads these fields, so a component keeps its content while the promise waits.
+    const { value, error } = this
+    return Object.assign(
+      promise,
+      isLasting(error) ? { status: 'rejected', reason: error } : { status: 'fulfilled', value },
+    )
+  }
+
+  private whenCurrent(): Promise<unknown> {
     const { arrival } = this
-    const after = this.keeper.untilCurrent()
+    const after = this.scripts?.untilRead(this) ?? this.keeper.untilCurrent()
     if (this.first.state === 'rejected' && after === undefined) return arrival
     if (after === undefined) return this.next?.promise ?? this.outcome()
     const stall = this.isPending ? undefined : this.keeper.untilStalled?.()
@@ -131,8 +152,8 @@ export class LiveResult extends Handle implements Live<unknown> {
     }
     const promise: Promise<unknown> = Promise.all([this.isPending && arrival, after]).then(() => {
       end()
-      // The result may have been dropped meanwhile.
-      if (this.isPending) return this.ready
+      // The result may have been dropped meanwhile, or have come to need a script.
+      if (this.isPending || this.scripts?.untilRead(this) !== undefined) return this.ready
       const outcome = this.outcome()
       this.latest = promise
       return outcome
@@ -146,10 +167,7 @@ export class LiveResult extends Handle implements Live<unknown> {
     const { value, error } = this
     if (!this.isReady) return this.first.promise
     if (this.latest !== undefined) return this.latest
-    // With these fields, React's `use` does not suspend again.
-    this.latest = isLasting(error)
-      ? Promise.reject(error)
-      : Object.assign(Promise.resolve(value), { status: 'fulfilled', value })
+    this.latest = isLasting(error) ? Promise.reject(error) : Promise.resolve(value)
     this.latest.catch(() => {})
     return this.latest
   }
@@ -188,6 +206,9 @@ export class LiveResult extends Handle implements Live<unknown> {
     },
   }
 
+  /** As in `ReadSource`, for the reads of this result. */
+  readonly lackScript = (loading: Promise<void>): unknown => this.scripts!.lack(this, loading)
+
   get isReady(): boolean {
     return this.first.state === 'resolved'
   }
@@ -221,7 +242,11 @@ export class LiveResult extends Handle implements Live<unknown> {
   reset(): void {
     this.value = undefined
     this.error = undefined
-    if (this.first.state !== 'open') this.first = new First()
+    if (this.first.state === 'open') return
+    this.first = new First()
+    // These promises have the former value for React.
+    this.next = undefined
+    this.early = undefined
   }
 }
 

@@ -46,7 +46,7 @@ export class FunctionQuery implements LiveQuery {
 
   async read(snapshot: CoreSnapshot, runsLeft = runsMax): Promise<boolean> {
     const run = this.functions.current
-    const state = new RecordedState(this.host, snapshot)
+    const state = new RecordedState(this.host, snapshot, this.result.lackScript)
     const awaited = this.runs.begin(this.functions, state)
     const outcome = await this.outcomeOf(state, () => awaited.call(() => run(state)))
     awaited.end()

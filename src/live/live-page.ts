@@ -3,7 +3,7 @@
  *
  * L4  All results belong to one commit. When something has to be read, the page takes a snapshot,
  *     applies the commits up to it to the other results, and then calls all listeners in one go.
- *     Newer commits wait for their turn.
+ *     Newer commits wait for their turn. Only a result that lacks a script lags behind.
  * L6  Reads are `local`: they continue without a quorum.
  */
 
@@ -30,6 +30,7 @@ import { AwaitedWrites } from './awaited-writes.ts'
 import { Feed } from './feed.ts'
 import { FunctionQuery } from './function-query.ts'
 import { Retries } from './retries.ts'
+import { ScriptWaits } from './script-waits.ts'
 import { Unshown } from './unshown.ts'
 
 /** How long a result is kept without a listener. */
@@ -66,6 +67,7 @@ class Page implements LivePage, FramedPage {
   private readonly unshown: Unshown
   private readonly runs: AwaitedRuns
   private readonly retries: Retries
+  private readonly scripts: ScriptWaits
   /** `isDetached` of the snapshot that was read last. */
   private isDetached = false
   private isWorking = false
@@ -85,6 +87,11 @@ class Page implements LivePage, FramedPage {
     this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
     this.runs = host.frames?.runs ?? new AwaitedRuns(host.core.clock)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
+    this.scripts = new ScriptWaits(timeoutClock(host.core.clock), result => {
+      const query = this.queries.get(result)
+      if (query === undefined) this.scripts.forget(result)
+      else this.readSoon([query])
+    })
     if (host.frames !== undefined) host.frames.page = this
     if (host.core.overlay === undefined) return
     host.core.overlay.views = {
@@ -101,6 +108,7 @@ class Page implements LivePage, FramedPage {
     }
     if (this.queries.has(result)) return
     result.overlay = this.host.core.overlay
+    result.scripts = this.scripts
     const query = this.queryOf(result)
     this.queries.set(result, query)
     this.groups.add(query.group)
@@ -150,6 +158,11 @@ class Page implements LivePage, FramedPage {
     version: string,
     untilMs: number,
   ): Promise<void> | undefined {
+    const forScripts = () => this.scripts.forWrite(untilMs)
+    return this.untilShown(written, version, untilMs)?.then(forScripts) ?? forScripts()
+  }
+
+  private untilShown(...[written, version, untilMs]: Parameters<LivePage['shows']>): Promise<void> | undefined {
     const at = parseVersion(version) ?? 0
     if (this.queries.size === 0 || at <= this.shown) return undefined
     // While results are being read, it is not known yet what they depend on.
@@ -302,6 +315,7 @@ class Page implements LivePage, FramedPage {
     const queries = [...this.due]
     this.due.clear()
     for (const query of queries) reading.add(query)
+    for (const { result } of queries) this.scripts.onRead(result)
     const reads = queries.map(query => this.host.frames?.read(query, state) ?? query.read(state))
     for (const [i, read] of reads.entries()) tracing.tracer?.reading(queries[i]!.result, read)
     const outcomes = await Promise.all(reads)
@@ -386,6 +400,7 @@ class Page implements LivePage, FramedPage {
     const changed = [...this.changed].filter(one => this.queries.get(one.result) === one && !results?.isLoading(one))
     const shown = changed.filter(query => query.show())
     this.retries.shown(changed)
+    for (const { result } of changed) this.scripts.onShown(result)
     this.changed.clear()
     this.shown = this.version
     this.host.frames?.onShow()
@@ -421,6 +436,7 @@ class Page implements LivePage, FramedPage {
   private endQuery(query: LiveQuery): void {
     this.due.delete(query)
     this.retries.forget(query)
+    this.scripts.forget(query.result)
     this.host.frames?.results?.forget(query)
     query.end()
   }

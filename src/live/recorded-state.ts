@@ -9,7 +9,7 @@ import type { PackedEntries } from '../core-ports/entries.ts'
 import { inState } from '../core-ports/options.ts'
 import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '../core-ports/ports.ts'
 import type { LiveHost } from '../database/live-query-registry.ts'
-import { ReadableSource } from '../database/reader.ts'
+import { ReadableSource, type ReadSource } from '../database/reader.ts'
 import { coveredBy } from '../database/transaction/merged-page.ts'
 
 const noConsistency = 'live functions take no consistency: they read one snapshot. Leave that option out'
@@ -18,9 +18,10 @@ export class RecordedState extends ReadableSource implements LiveState {
   readonly ranges: ByteRange[] = []
   readonly hasLoaded: Data['hasLoaded']
   readonly isPartial: CoreSnapshot['isPartial']
+  readonly lackScript: ReadSource['lackScript']
   /** The state has expired, so what was read is incomplete. */
   isLost = false
-  /** A guest lacks something that was read. */
+  /** The page lacks something that was read: rows of a guest, or a script. */
   hasMissed = false
   /** Reads that have no answer yet. */
   unanswered = 0
@@ -30,11 +31,22 @@ export class RecordedState extends ReadableSource implements LiveState {
   private isOver = false
   private readers: CollectionReaders<NoNames> | undefined
 
-  constructor({ core, documents }: Pick<LiveHost, 'core' | 'documents'>, snapshot: Omit<CoreSnapshot, 'version'>) {
+  constructor(
+    { core, documents }: Pick<LiveHost, 'core' | 'documents'>,
+    snapshot: Omit<CoreSnapshot, 'version'>,
+    lackScript?: ReadSource['lackScript'],
+  ) {
     super(noConsistency)
     this.core = core
     this.documents = documents
     this.snapshot = snapshot.name
+    this.lackScript =
+      lackScript &&
+      (loading => {
+        const error = lackScript(loading)
+        this.hasMissed ||= isCacheMiss(error)
+        return error
+      })
     this.hasLoaded = core.hasLoaded
     this.isPartial = snapshot.isPartial
   }

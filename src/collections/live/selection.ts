@@ -101,8 +101,9 @@ export abstract class LiveSelection implements LiveQuery {
   }
 
   private async readFrom(snapshot: CoreSnapshot): Promise<void> {
+    const { lackScript } = this.result
     const { source, catalogs } = this.space
-    const reader = new CoreStateReader(this.core, snapshot, () => source.ended())
+    const reader = Object.assign(new CoreStateReader(this.core, snapshot, () => source.ended()), { lackScript })
     const remembered = this.space.misfits?.at(snapshot.version)
     const state = { source: reader, options: local, lock: undefined, catalogs, isOne: true, remembered }
     const { plan, catalog } = await planIn(state, this.definition, this.query).catch(error => {

@@ -53,6 +53,18 @@ it('has each draft that was made or withdrawn before', async () => {
   expect(await rows.liveCount().ready).toBe(3)
 })
 
+it('tells React the value on the screen, also while it waits for a draft', async () => {
+  const { db, rows } = await opened()
+  const count = rows.liveCount()
+  await count.ready
+  expect(count.ready).toMatchObject({ status: 'fulfilled', value: 0 })
+  db.draft.rows.insert({ id: 1 })
+  const waiting = count.ready
+  expect(waiting).toMatchObject({ status: 'fulfilled', value: 0 })
+  expect(await waiting).toBe(1)
+  expect(count.ready).toMatchObject({ status: 'fulfilled', value: 1 })
+})
+
 it('rejects while its function fails, as that of a new result does', async () => {
   const { db } = await opened()
   const parsed = db.live(['parsed'], async state => JSON.parse((await state.get<string>('text')) ?? '0'))

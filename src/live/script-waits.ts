@@ -1,0 +1,85 @@
+/**
+ * The results that need a script which the page has not loaded, as for `alphabetical`. All results
+ * are read in one round (L4), so a read that waited for the network would hold up the others. It
+ * ends instead, and the result keeps what it shows until it is read again.
+ */
+
+import { scriptMiss } from '../core-ports/cache-miss.ts'
+import { endsWithin } from '../core-ports/pause.ts'
+import type { LiveResult, ResultScripts } from '../database/live-result.ts'
+import type { Clock } from '../platform.ts'
+
+/** How long awaited writes wait for these results (L5). A stored script needs far less. */
+const patienceMs = 1000
+
+interface Wait {
+  /** `reading`: a later read has begun, and has not lacked the script so far. */
+  phase: 'lacking' | 'reading'
+  readonly read: Promise<void>
+  readonly end: () => void
+}
+
+export class ScriptWaits implements ResultScripts {
+  private readonly clock: Pick<Clock, 'now' | 'after'>
+  private readonly readAgain: (result: LiveResult) => void
+  private readonly waits = new Map<LiveResult, Wait>()
+  /** Once a load has failed for a result, its reads get that error until the script is there. */
+  private readonly failures = new WeakMap<LiveResult, unknown>()
+  private patientUntilMs: number | undefined
+
+  constructor(clock: Pick<Clock, 'now' | 'after'>, readAgain: (result: LiveResult) => void) {
+    this.clock = clock
+    this.readAgain = readAgain
+  }
+
+  lack(result: LiveResult, loading: Promise<void>): unknown {
+    if (this.failures.has(result)) {
+      // A function may have caught the error, so no retry is planned for it.
+      loading.then(() => this.readAgain(result), ignore)
+      return this.failures.get(result)
+    }
+    const wait = this.waits.get(result) ?? this.begin(result, loading)
+    wait.phase = 'lacking'
+    return scriptMiss()
+  }
+
+  untilRead(result: LiveResult): Promise<void> | undefined {
+    return this.waits.get(result)?.read
+  }
+
+  /** What an awaited write waits for, after the other results show it. */
+  forWrite(untilMs: number): Promise<void> | undefined {
+    if (this.waits.size === 0) return undefined
+    const leftMs = Math.min(untilMs, this.patientUntilMs!) - this.clock.now()
+    const reads = Array.from(this.waits.values(), ({ read }) => read)
+    return leftMs > 0 ? endsWithin(this.clock, leftMs, Promise.all(reads)).then(ignore) : undefined
+  }
+
+  onRead(result: LiveResult): void {
+    const wait = this.waits.get(result)
+    if (wait !== undefined) wait.phase = 'reading'
+  }
+
+  onShown(result: LiveResult): void {
+    if (this.waits.get(result)?.phase === 'reading') this.forget(result)
+  }
+
+  forget(result: LiveResult): void {
+    this.waits.get(result)?.end()
+    this.waits.delete(result)
+  }
+
+  private begin(result: LiveResult, loading: Promise<void>): Wait {
+    let end = ignore
+    const read = new Promise<void>(resolve => {
+      end = resolve
+    })
+    const wait: Wait = { phase: 'lacking', read, end }
+    this.waits.set(result, wait)
+    this.patientUntilMs ??= this.clock.now() + patienceMs
+    void loading.catch(error => void this.failures.set(result, error)).then(() => this.readAgain(result))
+    return wait
+  }
+}
+
+const ignore = (): void => {}
