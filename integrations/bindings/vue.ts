@@ -169,12 +169,7 @@ export function useDatabase<D extends Closable>(
   key: MaybeRefOrGetter<readonly unknown[]>,
   open: Opener<D>,
 ): Readonly<ShallowRef<Opening<D>>> {
-  // Such a part stays the same object when the user changes.
-  if (
-    Array.isArray(key) &&
-    !isProxy(key) &&
-    key.some(part => typeof part === 'function' || (isProxy(part) && !isRef(part)))
-  )
+  if (Array.isArray(key) && !isProxy(key) && key.some(mayHideChanges))
     throw new TypeError(
       'useDatabase cannot follow a function or a reactive object in its key; pass a function that returns the values, such as () => [props.user]',
     )
@@ -215,6 +210,13 @@ export function useObjectUrl(
     { immediate: true },
   )
   return url
+}
+
+/** A getter or a reactive object stays the same part of a key when the user changes. */
+function mayHideChanges(part: unknown): boolean {
+  if (typeof part !== 'function') return isProxy(part) && !isRef(part)
+  // A getter takes no argument, and is not async, as a function for the token may be.
+  return part.length === 0 && Object(part)[Symbol.toStringTag] !== 'AsyncFunction'
 }
 
 /** False while `KeepAlive` hides the calling component. */

@@ -100,6 +100,12 @@ describe('the key of useDatabase', () => {
   it.each([() => 'ada', reactive({ user: 'ada' })])('refuses %o in a constant array', part => {
     expect(() => openings([part])).toThrow('pass a function')
   })
+
+  it('takes functions that are no getters, and any part behind a function', async () => {
+    const [user, token] = [reactive({ id: 'ada' }), () => 'token']
+    expect(await openings(['ada', async () => 'token', (event: unknown) => event])()).toBe(1)
+    expect(await openings(() => [user, token])()).toBe(1)
+  })
 })
 
 it('no handle becomes a proxy', async () => {
