@@ -344,7 +344,7 @@ const hasData = (): HarmonyError =>
 
 const ofWitness = (): HarmonyError =>
   invalid(
-    'nothing was changed: this file is the backup of a witness, not of a database; restore it with `harmonydb witness restore`',
+    'nothing was changed: this file is the backup of a witness, not of a database; restore it with `harmonydb witness restore`, or import it into an empty database without replace',
   )
 
 const otherFile = (): HarmonyError =>

@@ -57,7 +57,10 @@ export const isReplacingAt = (row: EntryReader | undefined): boolean =>
 
 export const underReplacement = (): HarmonyError =>
   withDetails(
-    new HarmonyError('TIMEOUT', 'an import is replacing the data, and ends once the database can write; retry later'),
+    new HarmonyError(
+      'TIMEOUT',
+      'an import is replacing the data, and ends once the database can write; retry later, or pass a longer timeoutMs. If a witness is full, raise its limit',
+    ),
     { awaitsData: true },
   )
 

@@ -16,5 +16,7 @@ export function assertOwnRoom({ draft, isRepeated }: Delivery, { draftRooms }: S
   const takes = draftRooms?.left.find(({ room }) => room.toString(16) === digits)?.takes
   if (takes === undefined || (takes === 'inserts' && parseBuiltIn(draft.mutator)?.write === 'insert')) return
   const reason = 'it was made for another room, which this device has left'
-  throw new HarmonyError('ABSENT', isRepeated ? `${reason}; it may have been done there` : reason)
+  const doubt = isRepeated ? '; it may have been done there' : ''
+  const orMerge = takes === 'none' ? ", or join the next one with onConflict: 'merge'" : ''
+  throw new HarmonyError('ABSENT', `${reason}${doubt}. Await pending drafts before you leave a room${orMerge}`)
 }

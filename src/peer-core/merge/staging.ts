@@ -65,6 +65,12 @@ const stalledMs = 30_000
 const leftBehind =
   'this device had data that the moved room lacks. A lost device may have written them, or the room may have changed them since. They were not brought along: cluster.conflicts() lists them'
 
+function withRemedy(cause: unknown): unknown {
+  if (!isHarmonyError(cause, 'QUOTA')) return cause
+  const message = `this device has no space for a copy of its data, and keeps them (${cause.message}); free space, or join with onConflict: 'discard-local' to give them up`
+  return new HarmonyError('QUOTA', message, { cause })
+}
+
 export class Staging {
   private readonly host: StagingHost
   private readonly queue = new TaskQueue()
@@ -230,7 +236,9 @@ export class Staging {
       const copy = (): Promise<StagingFile> => this.makeCopy(origin, isRedundant)
       // The other voters may follow a recovery meanwhile. The second copy then needs no leader.
       const again = (error: unknown) => (isHarmonyError(error, 'NO_QUORUM') ? copy() : Promise.reject(error))
-      const file = await (isRedundant ? copy() : drained.then(copy)).catch(again).catch(error => void end(error))
+      const file = await (isRedundant ? copy() : drained.then(copy))
+        .catch(again)
+        .catch(error => void end(withRemedy(error)))
       if (file === undefined) return
       end(undefined)
       // The new file must not take effect if the data are later dropped for another reason.

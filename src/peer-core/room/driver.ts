@@ -330,4 +330,6 @@ export class Room {
 }
 
 const inCopy = (): HarmonyError =>
-  invalid('this peer is in a room that was made from a copy of that one; call cluster.leave() before you join it')
+  invalid(
+    'this peer is in a room that was made from a copy of that one; call cluster.leave() before you join it, or leave out onConflict to stay in the copy',
+  )

@@ -615,7 +615,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const { signaling, ...options } = call.options
   if (stay !== undefined) {
     if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHash(stay.room)))
-      throw new HarmonyError('ROOM_CONFLICT', roomHasMoved)
+      throw new HarmonyError('ROOM_CONFLICT', `${roomHasMoved}. Do not call share while status().witness is 'moved'`)
     const link = links.remembered?.link ?? stay.link
     return answer(machine, call, link ?? encodeLink({ ...stay, signaling: signaling ?? stay.signaling ?? [] }))
   }

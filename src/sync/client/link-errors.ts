@@ -46,7 +46,7 @@ export const errorOf = (answer: Answer & { readonly type: 'error' }): HarmonyErr
 export const otherUser = (): HarmonyError =>
   new HarmonyError(
     'UNAUTHORIZED',
-    'the user has signed out, or another user has signed in; close this database, and open it again',
+    'the user has signed out, or another user has signed in; close this database, and open it again whenever the user changes',
   )
 
 export const unknown = (why: string): HarmonyError =>

@@ -257,7 +257,8 @@ it('selects by migrated values, and fails as find does at a document that cannot
     { index: 'byRank', limit: 1 },
     { orderBy: { rank: 'desc' }, offset: 1 },
   ] as const) {
-    const { code, message } = await items.find(query).catch(error => error)
+    const { code, message: ofFind } = await items.find(query).catch(error => error)
+    const message = expect.stringContaining(`${ofFind}. deleteMany cannot`)
     for (const atomic of [true, false])
       await expect(items.deleteMany(query, { atomic })).rejects.toMatchObject({ code, message })
   }

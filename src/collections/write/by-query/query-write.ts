@@ -67,6 +67,12 @@ export function queryWriteOf(
 
 const passes = ({ filter }: QueryPlan, match: Match): boolean => !filter || Boolean(filter(documentIn(match)))
 
+function unmigrated(kind: QueryWrite['kind'], failure: HarmonyError): HarmonyError {
+  if (kind === 'updateMany') return failure
+  const message = `${failure.message}. deleteMany cannot judge it by its former fields; mend migrate, or first delete it by its id`
+  return new HarmonyError(failure.code, message, { issues: failure.issues, cause: failure.cause })
+}
+
 /** @param most The maximum number to select. With no limit at all, the order is the source's. */
 export async function selectedIn(
   given: State,
@@ -86,7 +92,8 @@ export async function selectedIn(
   let doubted = doubtedIn(definition, query)
   const takesUnmigrated = kind === 'deleteMany' && ignoresFields(definition, query)
   const add: Visit = (match, row) => {
-    const document = takesUnmigrated || matches < plan.offset ? match.document : documentIn(match)
+    const { document, failure } = match
+    if (failure !== undefined && !takesUnmigrated && matches >= plan.offset) throw unmigrated(kind, failure)
     if (doubted.length > 0) doubted = doubted.filter(field => !Object.hasOwn(document, field))
     if (matches++ >= plan.offset) {
       const id = encodeId(document[key], key)

@@ -29,7 +29,7 @@ export function strictQuery(call: string, definition: Definition, given: unknown
   for (const part of Number.isFinite(limit) ? [] : (['after', 'offset'] as const))
     if (part in query && (query[part] ?? null) === null)
       throw invalid(
-        `${part} is ${query[part]}, so ${call} would select all matches from the first one; skip the call if there is no next page, or pass a limit`,
+        `${part} is ${query[part]}, so ${call} would select all matches from the first one; skip the call if there is no next page, or leave out ${part} to select all`,
       )
   const lacksValue = (at: string, what: string) =>
     invalid(`${at} is ${what}, so ${call} would select the wrong documents; pass a value, or leave it out`)
