@@ -18,6 +18,7 @@ import { invalid, readDefaults } from '../core-ports/options.ts'
 import type { DraftedWrite, TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
 import { Handle } from '../database/handle.ts'
 import { EntriesReader, type ReadSource } from '../database/reader.ts'
+import type { Lookup } from '../database/transaction/defaults.ts'
 import { versionOf } from '../raft-group/versioned.ts'
 import { draftedEdit } from './drafted/edit.ts'
 import type { CatalogMemory } from './format/known-catalog.ts'
@@ -138,6 +139,8 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   private readonly definition: Definition
   private readonly reader: EntriesReader
   private readonly source: ReadSource
+  /** What `onLookup` has put in the place of the last lookup. */
+  private failure: Promise<never> | undefined
 
   constructor(part: Part, definition: Definition) {
     super()
@@ -160,14 +163,13 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   }
 
   /** @throws VALIDATION for an invalid query, and as `Transaction.scan`. */
-  async find(given?: GivenQuery, options?: Options): Promise<Fields[]> {
-    const query = copyOfQuery(given)
-    return this.query(findIn, query, options)
+  find(given?: GivenQuery, options?: Options): Promise<Fields[]> {
+    return this.lookUp(async () => this.query(findIn, copyOfQuery(given), options))
   }
 
   /** @throws As `find`. */
   page(query?: GivenQuery, options?: Options) {
-    return pageOf(this.definition, query, one => this.find(one, options))
+    return this.lookUp(() => pageOf(this.definition, query, one => this.find(one, options)))
   }
 
   /** @throws As `find`. */
@@ -177,16 +179,16 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   }
 
   /** @throws As `find`. */
-  async count(given?: GivenQuery, options?: Options): Promise<number> {
-    const query = copyOfCounted(this.definition, given)
-    return this.query(countIn, query, options)
+  count(given?: GivenQuery, options?: Options): Promise<number> {
+    return this.lookUp(async () => this.query(countIn, copyOfCounted(this.definition, given), options))
   }
 
   /** @throws VALIDATION for an unknown total or wrong values, and as `Transaction.get`. */
-  async total(name: string, values?: readonly unknown[], options?: Options): Promise<number | bigint> {
-    const asked = askedOf(this.definition, name, values)
-    this.part.access.defaults?.defaults.onLookup?.(this.definition.name, { total: name, values })
-    return this.read(options, state => totalOf(state, asked))
+  total(name: string, values?: readonly unknown[], options?: Options): Promise<number | bigint> {
+    return this.lookUp(async () => {
+      const asked = askedOf(this.definition, name, values)
+      return this.failureOf({ total: name, values }) ?? this.read(options, state => totalOf(state, asked))
+    })
   }
 
   /** @throws VALIDATION, EXISTS, UNIQUE (with `issues`), and as `Transaction.put`. */
@@ -283,7 +285,8 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
         throw invalid(
           `${kind} takes no options in a transaction, which is atomic; for batches, call it on db.collections`,
         )
-      this.part.access.defaults?.defaults.onLookup?.(this.definition.name, { query, isWrite: true })
+      const failure = this.failureOf({ query, isWrite: true })
+      if (failure !== undefined) return failure
       const write = queryWriteOf(kind, this.definition, query, change, this.part.access.defaults?.defaults.author)
       return { run: async () => ({ count: (await this.writeByQuery(write)).count }) }
     })
@@ -295,12 +298,25 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
     options: Options | undefined,
   ): Promise<T> {
     const { definition, part } = this
-    part.access.defaults?.defaults.onLookup?.(definition.name, { query: given })
+    const failure = this.failureOf({ query: given })
+    if (failure !== undefined) return failure
     return this.read(options, state =>
       part.access.isSnapshot
         ? run(state, definition, given)
         : part.budget.run(definition, given, (budget, query) => run({ ...state, budget }, definition, query)),
     )
+  }
+
+  private failureOf(lookup: Lookup): Promise<never> | undefined {
+    this.failure = this.part.access.defaults?.defaults.onLookup?.(this.definition.name, lookup)
+    return this.failure
+  }
+
+  /** The app may await a lookup much later, and the host's own failure must not be unhandled. */
+  private lookUp<T>(start: () => Promise<T>): Promise<T> {
+    const found = start()
+    if (this.failure !== undefined) found.catch(() => {})
+    return found
   }
 
   private async read<T>(options: Options | undefined, run: (state: State) => Promise<T>): Promise<T> {

@@ -1,5 +1,7 @@
 /** U17: no lookup gets a claim that is `null` or `''`, while the same values work as constants. */
+import { setTimeout } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
+import { transformSync } from 'esbuild'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
@@ -59,7 +61,7 @@ const meaning: Record<string, Way> = {
   schema: (claims, empty) => schema.parse(claims) && empty,
   strict: (claims, empty) => z.object({ org: z.literal(empty) }).parse(claims) && empty,
 }
-type Query = (team: unknown, owner: string) => object
+type Query = (team: unknown, owner: string, empty: Empty) => object
 const open: Record<string, Query> = {
   field: team => ({ where: { team } }),
   eq: team => ({ where: { team: { eq: team } } }),
@@ -67,6 +69,19 @@ const open: Record<string, Query> = {
   or: (team, owner) => ({ where: { or: [{ owner }, { team }] } }),
   besideOr: (team, owner) => ({ where: { team, or: [{ owner }, { id: 'a' }] } }),
   others: (team, owner) => ({ where: { team, owner: { not: owner } } }),
+  crossed: (team, _, empty) => ({
+    where: {
+      or: [
+        { team, owner: empty },
+        { team: empty, owner: team },
+      ],
+    },
+  }),
+  twice: team => ({ where: { or: [{ team }, { team }] } }),
+  narrower: (team, _, empty) => ({ where: { or: [{ team: empty, id: { anyOf: [] } }, { team }] } }),
+  otherList: (team, _, empty) => ({
+    where: { or: [{ id: 'x', team: { anyOf: [empty] } }, { team: { anyOf: [team] } }] },
+  }),
   index: team => ({ index: 'byTeam', eq: [team] }),
 }
 const closed: Record<string, Query> = {
@@ -74,6 +89,16 @@ const closed: Record<string, Query> = {
   ownIndex: (team, owner) => ({ index: 'byOwner', eq: [owner, team] }),
   ownBranch: (team, owner) => ({ where: { or: [{ id: 'x' }, { team, owner }] } }),
   ownBranches: (team, owner) => ({ where: { team, or: [{ owner }, { id: { anyOf: [owner] } }] } }),
+  besideConstant: (team, _, empty) => ({ where: { id: 'x', or: [{ team: empty }, { team }] } }),
+  besideElement: (team, _, empty) => ({ where: { id: 'x', team: { anyOf: [team, empty] } } }),
+  inAnotherOrder: (team, _, empty) => ({
+    where: {
+      or: [
+        { id: 'x', team: empty },
+        { team, id: 'x' },
+      ],
+    },
+  }),
   negated: team => ({ where: { id: 'x', team: { not: team } } }),
 }
 const [ways, queries] = [
@@ -85,6 +110,9 @@ const cases = [
   ...Object.keys(ways).flatMap(way => Object.keys(open).map(query => [way, query] as const)),
   ...Object.keys(closed).map(query => ['direct', query] as const),
 ]
+/** Without its claims, such a call does not reach the lookup, or has another value there. */
+const checksType = (way: string, empty: Empty): boolean =>
+  ['parsed', 'checked', 'derived'].includes(way) || (way === 'default' && empty === null)
 
 test.each(
   ([null, ''] as const).flatMap(empty =>
@@ -93,7 +121,7 @@ test.each(
 )('%s with a claim of %j, however it is read and placed', async (kind, empty) => {
   const method = kind.slice(5)
   const look = async (state: unknown, who: Who, [way, query]: readonly [string, string]) => {
-    const given = queries[query]!(ways[way]!(who.claims, empty), who.id)
+    const given = queries[query]!(ways[way]!(who.claims, empty), who.id, empty)
     await filesIn(state)[method]!(given, ...(method === 'updateMany' ? [{ owner: 'taken' }] : []))
   }
   const allow = (who: Who, { value }: { value: [string, string] }, read: unknown) =>
@@ -103,7 +131,7 @@ test.each(
     calls: {
       look: async (tx: Transaction, one: [string, string]) => {
         await look(tx, tx.who, one)
-        if (one[0] in meaning) await filesIn(tx).putMany!(stored)
+        if (one[0] in meaning || checksType(one[0], empty)) await filesIn(tx).putMany!(stored)
       },
     },
   })
@@ -115,7 +143,8 @@ test.each(
       () => 'runs',
       () => (errors.splice(0).join().includes('lacks the claim') ? 'fails' : 'throws'),
     )
-    if (seen !== (one[0] in passing && one[1] in open ? 'fails' : 'runs')) wrong.push(`${one} ${seen}`)
+    const isShown = one[0] in passing && !(kind.startsWith('call') && checksType(one[0], empty))
+    if (seen !== (isShown && one[1] in open ? 'fails' : 'runs')) wrong.push(`${one} ${seen}`)
   }
   expect(wrong).toEqual([])
   expect(await filesIn(host.db).find!()).toEqual(stored)
@@ -170,89 +199,258 @@ const parsed = (tx: Transaction, name: string, type: z.ZodType) => type.nullable
 const fixed = z.enum(['x'])
 const orEmpty = (org: unknown) => org ?? { eq: null }
 
-test('a call fails on evidence or by the name, and warns once where neither decides', async () => {
-  const calls: Record<string, Record<string, (tx: Transaction) => unknown>> = {
-    fails: {
-      number: tx => inTeam(tx, parsed(tx, 'org', z.number())),
-      address: tx => inTeam(tx, parsed(tx, 'org', z.email())),
-      url: tx => inTeam(tx, parsed(tx, 'org', z.url())),
-      named: tx => inTeam(tx, parsed(tx, 'team', fixed)),
-      spelling: tx => inTeam(tx, parsed(tx, 'Te_am', fixed)),
-      bound: tx => count(tx, { index: 'byTeam', startsWith: tx.who.claims.blank }),
-      fallbackElsewhere: tx => Promise.all([tx.put('k', tx.who.claims.org ?? null), inTeam(tx, tx.who.claims.org)]),
-      otherTested: tx => tx.who.claims.team === null && inTeam(tx, tx.who.claims.org),
-      resultTested: async tx => {
-        const found = await filesIn(tx).find!({ where: { team: tx.who.claims.team } })
-        return (found as { team?: unknown }[]).filter(file => file.team === null).length
-      },
-      comment: Object.assign((tx: Transaction) => inTeam(tx, schema.parse(tx.who.claims).org), {
-        toString: () => 'tx => { // Has the user claims.org?\n return inTeam(tx, schema.parse(tx.who.claims).org) }',
-      }),
-      otherPurpose: tx => {
-        const { org } = schema.parse(tx.who.claims)
-        if (org && tx.who.id === 'a') throw new Error('is this the right org?')
-        return count(tx, { where: { team: org, owner: { not: tx.who.id }, gone: null } })
-      },
-      otherFallback: async tx => {
-        const user = schema.parse(tx.who.claims)
-        if (!user) throw new Error('sign in')
-        const found = (await filesIn(tx).find!({ where: { team: user.org } })) as Record<string, unknown>[]
-        return found.filter(file => file.org !== null).map(file => file.owner ?? null)
-      },
-      absentSpelling: tx => inTeam(tx, tx.who.claims['https://example.com/TEAM']),
+type Outcome = 'fails' | 'runs' | 'warns'
+/** What each function has in `tx`. */
+type Looks = Record<string, (tx: Transaction) => unknown>
+
+const looks: Record<Outcome, Looks> = {
+  fails: {
+    number: tx => inTeam(tx, parsed(tx, 'org', z.number())),
+    address: tx => inTeam(tx, parsed(tx, 'org', z.email())),
+    url: tx => inTeam(tx, parsed(tx, 'org', z.url())),
+    named: tx => inTeam(tx, parsed(tx, 'team', fixed)),
+    spelling: tx => inTeam(tx, parsed(tx, 'Te_am', fixed)),
+    bound: tx => count(tx, { index: 'byTeam', startsWith: tx.who.claims.blank }),
+    fallbackElsewhere: tx => Promise.all([tx.put('k', tx.who.claims.org ?? null), inTeam(tx, tx.who.claims.org)]),
+    otherTested: tx => tx.who.claims.team === null && inTeam(tx, tx.who.claims.org),
+    resultTested: async tx => {
+      const found = await filesIn(tx).find!({ where: { team: tx.who.claims.team } })
+      return (found as { team?: unknown }[]).filter(file => file.team === null).length
     },
-    runs: {
-      eq: tx => parsed(tx, 'team', fixed) ?? inTeam(tx, { eq: null }),
-      branch: tx => (tx.who.claims.team === null ? inTeam(tx, null) : inTeam(tx, tx.who.claims.team)),
-      parsedBranch: async tx => {
-        const team = parsed(tx, 'team', z.string())
-        await tx.get('k')
-        return team ? count(tx, { index: 'byTeam', eq: [team] }) : inTeam(tx, null)
-      },
-      helper: tx => inTeam(tx, orEmpty(schema.parse(tx.who.claims).org)),
-      many: tx => z.record(z.string(), z.string().nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
+    comment: Object.assign((tx: Transaction) => inTeam(tx, schema.parse(tx.who.claims).org), {
+      toString: () => 'tx => { // Has the user claims.org?\n return inTeam(tx, schema.parse(tx.who.claims).org) }',
+    }),
+    otherPurpose: tx => {
+      const { org } = schema.parse(tx.who.claims)
+      if (org && tx.who.id === 'a') throw new Error('is this the right org?')
+      return count(tx, { where: { team: org, owner: { not: tx.who.id }, gone: null } })
     },
-    warns: {
-      unknown: tx => inTeam(tx, parsed(tx, 'org', fixed)),
-      fallback: tx => inTeam(tx, schema.parse(tx.who.claims).org ?? null),
-      choice: tx => {
-        const { org } = schema.parse(tx.who.claims)
-        return count(tx, { where: org ? { team: org } : { team: null } })
-      },
-      assigned: tx => {
-        const { org } = schema.parse(tx.who.claims)
-        const where: { team: string | null } = { team: null }
-        if (org) where.team = org
-        return count(tx, { where })
-      },
-      indirect: tx => {
-        const result = schema.safeParse(tx.who.claims)
-        const { org: own } = result.data!
-        return inTeam(tx, own ?? null)
-      },
-      inner: tx => {
-        const { org } = schema.parse(tx.who.claims)
-        const team = () => {
-          if (!org) return null
-          return org
-        }
-        return inTeam(tx, team())
-      },
-      tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
+    otherFallback: async tx => {
+      const user = schema.parse(tx.who.claims)
+      if (!user) throw new Error('sign in')
+      const found = (await filesIn(tx).find!({ where: { team: user.org } })) as Record<string, unknown>[]
+      return found.filter(file => file.org !== null).map(file => file.owner ?? null)
+    },
+    absentSpelling: async tx => (await inTeam(tx, tx.who.claims['https://example.com/TEAM'])) && 1,
+  },
+  runs: {
+    eq: tx => parsed(tx, 'team', fixed) ?? inTeam(tx, { eq: null }),
+    branch: tx => (tx.who.claims.team === null ? inTeam(tx, null) : inTeam(tx, tx.who.claims.team)),
+    parsedBranch: async tx => {
+      const team = parsed(tx, 'team', z.string())
+      await tx.get('k')
+      return team ? count(tx, { index: 'byTeam', eq: [team] }) : inTeam(tx, null)
+    },
+    helper: tx => inTeam(tx, orEmpty(schema.parse(tx.who.claims).org)),
+    many: tx => z.record(z.string(), z.string().nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
+  },
+  warns: {
+    unknown: tx => inTeam(tx, parsed(tx, 'org', fixed)),
+    fallback: tx => inTeam(tx, schema.parse(tx.who.claims).org ?? null),
+    choice: tx => {
+      const { org } = schema.parse(tx.who.claims)
+      return count(tx, { where: org ? { team: org } : { team: null } })
+    },
+    assigned: tx => {
+      const { org } = schema.parse(tx.who.claims)
+      const where: { team: string | null } = { team: null }
+      if (org) where.team = org
+      return count(tx, { where })
+    },
+    indirect: tx => {
+      const result = schema.safeParse(tx.who.claims)
+      const { org: own } = result.data!
+      return inTeam(tx, own ?? null)
+    },
+    inner: tx => {
+      const { org } = schema.parse(tx.who.claims)
+      const team = () => {
+        if (!org) return null
+        return org
+      }
+      return inTeam(tx, team())
+    },
+    tooMany: tx => z.record(z.string(), fixed.nullable()).parse(tx.who.claims.many) && inTeam(tx, null),
+  },
+}
+const allLooks: Looks = Object.assign({}, ...Object.values(looks))
+const many = Object.fromEntries(Array.from({ length: 17 }, (_, n) => [`c${n}`, null]))
+const lookClaims = { ...claimsWith(null), team: null, Te_am: null, blank: '', many }
+
+/** Makes each lookup twice. */
+async function expectOutcomes(
+  expected: (name: string) => Outcome,
+  make: (name: string) => Promise<unknown>,
+  errors: string[],
+) {
+  const reports = { fails: ['lacks the claim', 'lacks the claim'], runs: [], warns: ['WARNING'] }
+  for (const name of Object.keys(allLooks)) {
+    const outcome = expected(name)
+    for (const _ of [1, 2])
+      expect
+        .soft(
+          await make(name).then(
+            () => 'runs',
+            () => 'fails',
+          ),
+          name,
+        )
+        .toBe(outcome === 'fails' ? 'fails' : 'runs')
+    expect.soft(errors.splice(0), name).toEqual(reports[outcome].map(text => expect.stringContaining(text)))
+  }
+}
+
+test('a rule fails on evidence or by the name, and warns once where neither decides', async () => {
+  const ruleOf = (name: string, look: Looks[string]) => {
+    const allow = async (who: Who, _: unknown, read: Transaction) =>
+      (await look({ who, collections: read.collections, get: read.get.bind(read), put: () => {} } as never)) === 1
+    return [name, { prefix: [name], allow: Object.assign(allow, { toString: () => `${look}` }) }]
+  }
+  const write = Object.fromEntries(Object.entries(allLooks).map(([name, look]) => ruleOf(name, look)))
+  const { host, errors } = await start({ write })
+  const db = await host.as('app:eve', { claims: lookClaims })
+  const outcomeOf = (name: string) => (Object.keys(looks) as Outcome[]).find(outcome => name in looks[outcome])!
+  await expectOutcomes(outcomeOf, name => db.put([name], 1), errors)
+})
+
+test('a call fails only if its run without the claims shows one arriving, and otherwise warns once', async () => {
+  const shown = ['bound', 'fallbackElsewhere', 'resultTested', 'absentSpelling']
+  const { host, errors } = await start({ calls: allLooks })
+  const { call } = await host.as('app:eve', { claims: lookClaims })
+  await expectOutcomes(
+    name => (shown.includes(name) ? 'fails' : 'warns'),
+    name => Object(call)[name](),
+    errors,
+  )
+})
+
+test.each<[string, (tx: Transaction) => Promise<unknown>]>([
+  ['one lookup', tx => inTeam(tx, null)],
+  ['a page', tx => filesIn(tx).page!({ where: { team: null }, limit: 1 })],
+  ['a total', tx => filesIn(tx).total!('perTeam', [null])],
+  ['a write by query', tx => filesIn(tx).deleteMany!({ where: { team: null } })],
+  ['lookups at once', tx => Promise.all([null, 'x', null, 'y'].map(team => inTeam(tx, team)))],
+  [
+    'lookups that are awaited later',
+    async tx => {
+      const [one, two] = [inTeam(tx, 'x'), inTeam(tx, null)]
+      return [await one, await two]
+    },
+  ],
+  [
+    'helpers that are awaited later',
+    async tx => {
+      const twice = async (team: unknown) => [await tx.get('k'), await inTeam(tx, team)]
+      const all = [twice('x'), (async () => await inTeam(tx, null))(), twice('y')]
+      for (const one of all) await one
+    },
+  ],
+  [
+    'a write by query that is awaited later',
+    async tx => {
+      const [one, two] = [inTeam(tx, 'x'), filesIn(tx).deleteMany!({ where: { team: null } })]
+      return [await one, await two]
+    },
+  ],
+  ...(['find', 'page', 'count'] as const).map((method): [string, (tx: Transaction) => Promise<unknown>] => [
+    `a ${method} that is awaited after other work`,
+    async tx => {
+      const found = filesIn(tx)[method]!({ where: { team: null }, limit: 1 })
+      await setTimeout(20)
+      return found
+    },
+  ]),
+  [
+    'a loop',
+    async tx => {
+      for (const team of [null, 'x', null, 'y']) await inTeam(tx, team)
+    },
+  ],
+  ['both empty values', async tx => (await inTeam(tx, null)) && inTeam(tx, '')],
+])('a call that refuses its user never runs the step behind that check, after %s', async (_, look) => {
+  const runs: unknown[] = []
+  let steps = 0
+  const remove = async (tx: Transaction) => {
+    const { staff, phone } = tx.who.claims
+    runs.push([staff, phone])
+    await look(tx)
+    if (staff === null) throw new Error('staff only')
+    steps++
+  }
+  const { host, errors } = await start({ calls: { remove } })
+  const { call } = await host.as('app:eve', { claims: { staff: null, phone: '' } })
+  await expect(Object(call).remove()).rejects.toMatchObject({ reason: 'staff only' })
+  expect([steps, errors, runs]).toEqual([
+    0,
+    [],
+    [
+      [null, ''],
+      [undefined, undefined],
+    ],
+  ])
+})
+
+test('the further run of a call also ends at its lookup if only the first run has waited', async () => {
+  const cache: { settings?: object } = {}
+  let steps = 0
+  const remove = async (tx: Transaction) => {
+    const { staff } = tx.who.claims
+    cache.settings ??= await Promise.resolve({})
+    await inTeam(tx, null)
+    if (staff === null) throw new Error('staff only')
+    steps++
+  }
+  const { call } = await (await start({ calls: { remove } })).host.as('app:eve', { claims: { staff: null } })
+  await expect(Object(call).remove()).rejects.toMatchObject({ reason: 'staff only' })
+  expect(steps).toBe(0)
+})
+
+test('the further run of a call goes on until its last lookup in question', async () => {
+  const calls = {
+    skips: async (tx: Transaction) => {
+      await tx.get('k')
+      if (tx.who.claims.org === null) await inTeam(tx, null)
+      return inTeam(tx, tx.who.claims.unit)
+    },
+    adds: async (tx: Transaction) => {
+      await tx.get('k')
+      if (tx.who.claims.org !== null) await inTeam(tx, 'x')
+      return inTeam(tx, tx.who.claims.unit)
+    },
+    loops: async (tx: Transaction) => {
+      for (const isOwn of [false, true]) await inTeam(tx, isOwn ? tx.who.claims.unit : 'x')
     },
   }
-  const { host, errors } = await start({ calls: Object.assign({}, ...Object.values(calls)) })
-  const many = Object.fromEntries(Array.from({ length: 17 }, (_, n) => [`c${n}`, null]))
-  const { call } = await host.as('app:eve', {
-    claims: { ...claimsWith(null), team: null, Te_am: null, blank: '', many },
+  // A comparison in the function's own text would count as a case for the claim.
+  for (const call of Object.values(calls)) call.toString = () => ''
+  const { host } = await start({ calls })
+  const { call } = await host.as('app:eve', { claims: { org: null, unit: null } })
+  for (const name of Object.keys(calls))
+    await expect(Object(call)[name](), name).rejects.toMatchObject({ message: `${name} has failed` })
+})
+
+test('the advice for an empty claim ends the failure of a rule, and the warning about a call', async () => {
+  const orgOf = ({ claims }: Who) => z.object({ org: z.string().nullish() }).parse(claims).org ?? null
+  const { host, errors } = await start({
+    read: (who: Who) => [{ files: { byTeam: [orgOf(who)] } }],
+    calls: { look: (tx: Transaction) => inTeam(tx, orgOf(tx.who)) },
   })
-  const reports = { fails: ['lacks the claim', 'lacks the claim'], runs: [], warns: ['WARNING'] }
-  for (const [outcome, texts] of Object.entries(reports))
-    for (const name of Object.keys(calls[outcome]!)) {
-      for (const _ of [1, 2])
-        expect.soft(await Object(call)[name]().catch(Object), name).toEqual(outcome === 'fails' ? expect.any(Error) : 1)
-      expect.soft(errors.splice(0), name).toEqual(texts.map(text => expect.stringContaining(text)))
-    }
+  const db = await host.as('app:eve', { claims: { org: null } })
+  expect([await filesIn(db).get!('a'), await Object(db.call).look(), errors]).toEqual([stored[0], 1, []])
+})
+
+test('a minified rule opens its scope once it has ?? null', async () => {
+  const startWith = (values: string) => {
+    const source = `return who => { const org = who.claims.org; return [{ files: { byTeam: ${values} } }] }`
+    const { code } = transformSync(`function rule() { ${source} }`, { minify: true })
+    return start({ read: new Function(`${code}; return rule()`)() })
+  }
+  const found = async ({ host }: Awaited<ReturnType<typeof start>>) =>
+    filesIn(await host.as('app:eve', { claims: { org: null } })).get!('a').catch(({ code }) => code)
+  const compared = await startWith('org === null ? [null] : [org]')
+  expect([await found(compared), compared.errors[0]]).toEqual(['FORBIDDEN', expect.stringContaining('write ?? null')])
+  const fallback = await startWith('[org ?? null]')
+  expect([await found(fallback), fallback.errors]).toEqual([stored[0], []])
 })
 
 test.each<(who: Who) => object[]>([

@@ -1,4 +1,4 @@
-/** U17: a lookup by a claim that the user lacks fails, and other `undefined` conditions warn. */
+/** U17: a lookup by a lacking claim grants nothing, and other `undefined` conditions warn. */
 import { inspect } from 'node:util'
 import * as v from 'valibot'
 import { expect, onTestFinished, test } from 'vitest'
@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { collection } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
 import type { Who } from '../../src/api/types.ts'
-import type { RuleState, Rules } from '../../src/sync/rules/rules.ts'
+import type { Change, RuleState, Rules } from '../../src/sync/rules/rules.ts'
 
 const collections = {
   staff: collection({
@@ -16,28 +16,37 @@ const collections = {
     totals: { perMail: { by: ['mail'] } },
   }),
 }
-type Staff = Record<'find' | 'page' | 'count' | 'total', (...given: unknown[]) => Promise<unknown>>
+type Staff = Record<'find' | 'page' | 'count' | 'total' | 'putMany', (...given: unknown[]) => Promise<unknown>>
 type Look = (staff: Staff, mail: unknown) => Promise<unknown>
+
+const stored = [{ id: 'ada', mail: 'ada@example.org' }, { id: 'eve', mail: 'eve@example.org' }, { id: 'new' }]
 
 async function start(more: Partial<Rules>, claims: Who['claims'] = {}) {
   const errors: string[] = []
   const onError = (error: unknown) => errors.push(`${error} ${(error as Error).cause}`)
   const host = await testHost({ version: 1, collections, ...more } as Rules, { onError })
   onTestFinished(() => host.close())
+  await staffIn(host.db).putMany(stored)
   const db = await host.as('app:eve', { claims })
   const call = (name: string) => (db.call as Record<string, () => Promise<unknown>>)[name]!()
   return { host, db, call, errors }
 }
 
-const staffIn = (read: RuleState) => read.collections.staff as unknown as Staff
+const staffIn = (read: object): Staff => Object(read).collections.staff
 const lacksMail = expect.stringContaining('lacks the claim "mail"')
-const byMail = (who: Who, read: RuleState) => staffIn(read).count({ where: { mail: who.claims.mail } })
+const finds = async (found: Promise<unknown>): Promise<boolean> =>
+  found.then(one => (Object(one).documents?.length ?? Object(one).length ?? one) > 0)
+const isStaff = (who: Who, read: RuleState) => finds(staffIn(read).count({ where: { mail: who.claims.mail } }))
 
 const looks: Record<string, Look> = {
   where: (staff, mail) => staff.count({ where: { mail } }),
   operator: (staff, mail) => staff.find({ where: { mail: { not: { anyOf: [mail] } } } }),
   or: (staff, mail) => staff.page({ where: { or: [{ id: 'x' }, { mail }] }, limit: 1 }),
   eq: (staff, mail) => staff.find({ index: 'byMail', eq: [mail] }),
+  anyOf: (staff, mail) => staff.find({ where: { mail: { anyOf: ['x', mail] } } }),
+  anyOfInEq: (staff, mail) => staff.find({ index: 'byMail', eq: [{ anyOf: ['x', mail] }] }),
+  nested: (staff, mail) => staff.count({ where: { or: [{ id: 'x' }, { or: [{ id: 'y' }, { mail }] }] } }),
+  page: (staff, mail) => staff.page({ where: { mail }, limit: 1 }),
   bound: (staff, mail) => staff.count({ index: 'byMail', startsWith: mail }),
   total: (staff, mail) => staff.total('perMail', [mail]),
   caught: (staff, mail) => staff.count({ where: { mail } }).catch(() => 0),
@@ -46,7 +55,7 @@ const looks: Record<string, Look> = {
 test('each kind of lookup fails a write rule and a call, unless the user has the claim', async () => {
   const [write, calls] = [{}, {}] as [Record<string, unknown>, Record<string, unknown>]
   for (const [name, look] of Object.entries(looks)) {
-    const allow = (who: Who, _: unknown, read: RuleState) => look(staffIn(read), who.claims.mail).then(() => true)
+    const allow = (who: Who, _: unknown, read: RuleState) => finds(look(staffIn(read), who.claims.mail))
     write[name] = { prefix: [name], allow }
     calls[name] = (tx: RuleState & { who: Who }) => allow(tx.who, undefined, tx)
   }
@@ -63,13 +72,14 @@ test('each kind of lookup fails a write rule and a call, unless the user has the
 })
 
 test.each<[string, Partial<Rules>]>([
-  ['access', { access: (who, read) => byMail(who, read).then(() => 'member') }],
-  ['read', { read: (who, read) => byMail(who, read).then(() => [[]]) }],
-  ['presence', { presence: (who, read) => byMail(who, read).then(() => true) }],
+  ['access', { access: (who, read) => isStaff(who, read).then(is => (is ? 'member' : 'guest')) }],
+  ['read', { read: (who, read) => isStaff(who, read).then(is => (is ? ['open', 'pay'] : ['open'])) }],
+  ['presence', { presence: isStaff }],
 ])('the rule %s fails', async (name, rule) => {
   const errors: unknown[] = []
   const host = await testHost({ version: 1, collections, ...rule } as Rules, { onError: one => errors.push(one) })
   onTestFinished(() => host.close())
+  await staffIn(host.db).putMany(stored)
   const use = async () => {
     const db = await host.as('app:eve')
     if (name === 'presence') db.presence.set('here')
@@ -91,7 +101,7 @@ test.each<[Who['claims'], (claims: Who['claims']) => unknown]>([
 ])('a rule fails for the claims %j under any field, and only in that run', async (claims, mailIn) => {
   const allow = async (who: Who, { value }: { value: unknown }, read: RuleState) => {
     const desk = value === 'by claim' ? mailIn(who.claims) : undefined
-    return (await staffIn(read).count({ where: { desk } })) === 0
+    return finds(staffIn(read).count({ where: { desk } }))
   }
   const { db, errors } = await start({ write: { all: { prefix: [], allow } } }, claims)
   await expect(db.put('a', 'by claim')).rejects.toMatchObject({ code: 'FORBIDDEN' })
@@ -112,7 +122,7 @@ test('a call may test a claim beside an optional condition, and its claims stay 
 
 test('a rule that copies the claims fails for a user who has none', async () => {
   const allow = async (who: Who, _: unknown, read: RuleState) =>
-    (await byMail({ ...who, claims: { plan: 'free', ...who.claims } }, read)) === 0
+    isStaff({ ...who, claims: { plan: 'free', ...who.claims } }, read)
   const { db, errors } = await start({ write: { all: { prefix: [], allow } } })
   await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
   expect(errors).toEqual([expect.stringContaining('the user has no claims')])
@@ -131,11 +141,11 @@ test.each<[string, (claims: Claims) => Claims]>([
   ['an object of valibot', claims => v.parse(v.object({ mail: v.optional(v.string()) }), claims)],
   ['a record of valibot', claims => v.parse(v.record(v.string(), v.unknown()), claims)],
 ])('a rule that reads from its copy of the claims fails for a user who lacks one: %s', async (_, copy) => {
-  const allow = async (who: Who, _: unknown, read: RuleState) =>
-    (await byMail({ ...who, claims: copy(who.claims) }, read)) === 0
+  const allow = async (who: Who, _: unknown, read: RuleState) => isStaff({ ...who, claims: copy(who.claims) }, read)
   const { host, db, errors } = await start({ write: { all: { prefix: [], allow } } }, { phone: '1', profile: { a: 1 } })
   await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
-  await (await host.as('app:ada', { claims: { mail: 'a', profile: { mail: 'a' } } })).put('a', 1)
+  const mail = 'ada@example.org'
+  await (await host.as('app:ada', { claims: { mail, profile: { mail } } })).put('a', 1)
   expect(errors).toEqual([expect.stringContaining('where.mail is undefined')])
 })
 
@@ -143,7 +153,7 @@ test('a rule may log the claims beside a switch', async () => {
   const lines = new Set<string>()
   const allow = async (who: Who, _: unknown, read: RuleState) => {
     lines.add(inspect(who.claims)).add(JSON.stringify({ ...who }.claims))
-    return (await staffIn(read).count({ where: { desk: undefined } })) === 0
+    return finds(staffIn(read).count({ where: { desk: undefined } }))
   }
   const { db } = await start({ write: { all: { prefix: [], allow } } }, { profile: { name: 'Eve' } })
   await db.put('a', 1)
@@ -164,6 +174,9 @@ test.each<[string, 'opens' | 'fails', (claims: Claims, id: string) => object[]]>
   ['a constant beside an absent claim', 'opens', ({ admin }) => (admin ? [] : [byDesk(null)])],
   ['a constant beside a null claim', 'opens', ({ seat }) => [byDesk(null), ...(seat ? [byDesk(seat)] : [])]],
   ['a constant beside a test for null', 'opens', ({ seat }) => [byDesk(seat === null ? null : Object.keys(seat!)[0])]],
+  ['a claim beside an equal constant', 'opens', ({ seat }) => [byDesk(null), byDesk(seat)]],
+  ['a claim beside a narrower constant', 'fails', ({ seat }) => [byDesk(null, 'x'), byDesk(seat)]],
+  ['two equal claims', 'fails', ({ seat, mail }) => [byDesk(mail), byDesk(seat)]],
   ['an explicit fallback', 'opens', ({ seat }) => [byDesk(seat ?? null)]],
   ['a claim beside the id', 'opens', ({ seat }, id) => [byDesk(seat, id)]],
 ])('null in a scope of read, as %s: it %s', async (_, outcome, scopes) => {
@@ -183,8 +196,7 @@ test.each<[string, 'opens' | 'fails', (claims: Claims, id: string) => object[]]>
 
 test('a rule may test an empty list beside a switch, and a call may store it', async () => {
   const allow = async (who: Who, _: unknown, read: RuleState) =>
-    (who.claims.roles as string[]).includes('admin') ||
-    (await staffIn(read).count({ where: { desk: undefined } })) === 0
+    (who.claims.roles as string[]).includes('admin') || finds(staffIn(read).count({ where: { desk: undefined } }))
   const calls = { roles: (tx: { who: Who }) => [tx.who.claims, structuredClone(tx.who.claims)] }
   const { db, call } = await start({ write: { all: { prefix: [], allow } }, calls }, { roles: [] })
   await db.put('a', 1)
@@ -197,4 +209,123 @@ test('a log shows the values of the claims', async () => {
     { mail: 'eve@example.org' },
   )
   expect(await call('log')).toContain("mail: 'eve@example.org'")
+})
+
+type Allow = (who: Who, read: RuleState, change: Change) => unknown
+const ruleOf = (allow: Allow): Partial<Rules> => ({
+  write: { all: { prefix: [], allow: (who, change, read) => allow(who, read, change) } },
+})
+const has = (read: RuleState, where: object) => finds(staffIn(read).count({ where }))
+/** An overlap check for a new document, which has no id to leave out. */
+const isFree = async (read: RuleState, mail: string) => !(await has(read, { mail, id: { not: undefined } }))
+
+test.each<[string, Allow]>([
+  ['under not', ({ claims }, read) => has(read, { mail: { not: claims.mail } })],
+  ['under not on the key', ({ claims }, read) => has(read, { id: { not: claims.mail } })],
+  ['beside the id', ({ id, claims }, read) => has(read, { id, desk: claims.mail })],
+  ['as the first of an empty list', ({ claims }, read) => has(read, { mail: Object(claims.mails)[0] })],
+  ['as the end of a scan', ({ claims }, read) => finds(read.scan({ start: claims.mail as string }).toArray())],
+  ['before an overlap check', async (who, read) => (await isStaff(who, read)) || isFree(read, 'ada@example.org')],
+  ['before an empty claim', async (who, read) => (await isStaff(who, read)) || has(read, { desk: who.claims.desk })],
+  ['before a rule that throws', async (who, read) => (await isStaff(who, read)) || Object(who).no.such],
+  [
+    'in one helper with a switch',
+    async (who, read) => (await has(read, { mail: who.claims.mail })) || !(await has(read, { mail: undefined })),
+  ],
+  [
+    'in too many conditions',
+    async ({ claims }, read) => {
+      for (const field of 'abcdef') await has(read, { [field]: claims.mail })
+      return true
+    },
+  ],
+])('a lacking claim admits no stranger %s', async (_, allow) => {
+  const { host, db, errors } = await start(ruleOf(allow), { mails: [], desk: null })
+  await staffIn(host.db).putMany([{ id: 'app:eve' }])
+  await host.db.put('k', 1)
+  await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  expect(errors).toEqual([expect.stringMatching(/is undefined, and the user lacks the claim.*leave out a condition/)])
+})
+
+test.each<[string, Allow]>([
+  ['an overlap check', (_, read) => isFree(read, 'free')],
+  ['a constant in anyOf', ({ claims }, read) => has(read, { mail: { anyOf: ['ada@example.org', claims.mail] } })],
+  ['another branch', ({ claims }, read) => has(read, { or: [{ mail: claims.mail }, { id: 'ada' }] })],
+  ['the other way in', async (who, read) => (await isStaff(who, read)) || isFree(read, 'free')],
+  [
+    'a loop of overlap checks',
+    async (_, read) => {
+      for (const mail of 'abcdefghij') if (!(await isFree(read, mail))) return false
+      return true
+    },
+  ],
+])('a rule allows what each reading of its conditions allows: %s', async (_, allow) => {
+  const claimsSeen = new Set<string>()
+  const { db, errors } = await start(
+    ruleOf((who, ...rest) => {
+      claimsSeen.add(JSON.stringify(who.claims))
+      return who.claims.role === 'clerk' || allow(who, ...rest)
+    }),
+    { name: 'Eve' },
+  )
+  for (const key of ['a', 'b']) await db.put(key, 1)
+  expect([[...claimsSeen], errors]).toEqual([['{"name":"Eve"}'], [expect.stringContaining('WARNING')]])
+})
+
+test('a refusal without the condition stands, with its reason', async () => {
+  const { db } = await start(
+    ruleOf(async (who, read) => who.claims.role === 'clerk' || (await isFree(read, 'ada@example.org')) || 'taken'),
+  )
+  await expect(db.put('a', 1)).rejects.toMatchObject({ reason: 'taken' })
+})
+
+test('access and read keep what each reading grants', async () => {
+  const { db, errors } = await start({
+    access: async (who, read) => ((await isStaff(who, read)) ? 'guest' : 'member'),
+    read: async (who, read) => ((await isStaff(who, read)) ? ['open'] : ['pay', 'open']),
+  })
+  expect(await db.get('open')).toBeUndefined()
+  await expect(db.get('pay')).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  expect(errors.filter(text => !text.includes('WARNING'))).toEqual([])
+})
+
+test.each<[string, (change: Change) => boolean]>([
+  ['everything', () => true],
+  ['small writes', ({ all }) => all.length < 10],
+])('a limit holds in a batch, although the dropped condition allows %s', async (_, ofStaff) => {
+  const { db } = await start(
+    ruleOf(async (who, read, change) =>
+      (await isStaff(who, read)) ? ofStaff(change) : (await read.scan({ prefix: ['k'] }).toArray()).length < 2,
+    ),
+  )
+  const batch = (keys: number[]) => db.batch(keys.map(n => ({ type: 'put', key: ['k', n], value: 1 })))
+  await expect(batch([1, 2, 3])).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  await batch([1, 2])
+})
+
+test('a switch beside a copy of the claims works once the condition is left out', async () => {
+  const ruleWith = (whereOf: (id: string | undefined) => object) =>
+    ruleOf((who, read) => {
+      const user = { ...who.claims, id: who.id } as { id: string; rights?: { edit: boolean } }
+      return has(read, whereOf(user.rights!.edit ? undefined : user.id))
+    })
+  const claims = { rights: { edit: true } }
+  const before = await start(
+    ruleWith(id => ({ id })),
+    claims,
+  )
+  await expect(before.db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  expect(before.errors).toEqual([expect.stringContaining('{ ...(id === undefined ? {} : { id }) }')])
+  const after = await start(
+    ruleWith(id => ({ ...(id === undefined ? {} : { id }) })),
+    claims,
+  )
+  await after.db.put('a', 1)
+  expect(after.errors).toEqual([])
+})
+
+test('a rule that clones its change keeps its switches', async () => {
+  const allow: Allow = (who, read, change) =>
+    structuredClone(change) && has(read, { id: who.claims.name ? undefined : who.id })
+  await (await start(ruleOf(allow), { name: 'Eve' })).db.put('a', 1)
 })

@@ -1,10 +1,14 @@
 /** Rules that count, many rights, and the daily quota. */
 import { randomBytes } from 'node:crypto'
+import fc from 'fast-check'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, testRules } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
 import type { Database } from '../../src/api/types.ts'
+import { encodeKey } from '../../src/core-ports/encoding/key.ts'
+import { encodeRange } from '../../src/core-ports/encoding/range.ts'
+import { Replay } from '../../src/sync/rules/replay.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 
 const collections = {
@@ -188,6 +192,7 @@ const walk = (value: unknown): unknown =>
 const copies: [string, (change: Change) => unknown][] = [
   ['a spread', change => ({ ...change })],
   ['a rest', ({ type: _, ...rest }) => rest],
+  ['a clone', change => structuredClone(change)],
   ['a log', change => JSON.stringify(change)],
   ['a line of text', change => Object.entries(change).map(([name, value]) => `${name}=${value}`)],
   ['a deep walk', walk],
@@ -228,6 +233,96 @@ test('a write may replace all documents of a minimum, but not only delete them',
   await expect(replace([])).rejects.toMatchObject({ reason: 'keep one' })
   await replace([7])
   expect(await room.collections.loans.find()).toEqual([{ id: 7, by: 'ada' }])
+})
+
+test('a rule that clones its claims, or its change too, may still add change.all', async () => {
+  const { db } = await start(async (who, change, read) => {
+    structuredClone(who)
+    const { length } = change.all
+    if (change.key[0] === 0) structuredClone(change)
+    return (await count(read)) + length <= 3 || refused.reason
+  })
+  await expect(db.collections.loans.insertMany(loansOf(4))).rejects.toMatchObject({
+    message: expect.not.stringContaining('change.all'),
+  })
+  await db.collections.loans.insertMany(loansOf(3))
+})
+
+test('the refusal of a replay names change.all, and keeps the reason', async () => {
+  const { db } = await start(async (_, __, read) => (await count(read)) < 3 || refused.reason)
+  const message = expect.stringMatching(/^rule "loans": three at most \(loans .*read change\.all/)
+  await expect(db.collections.loans.insertMany(loansOf(40))).rejects.toMatchObject({ ...refused, message })
+})
+
+describe('a tree whose nodes need their parents', () => {
+  const allow: WriteRule['allow'] = async (_, { key }, read) => {
+    const parent = await read.get<number | null>(key)
+    return parent === null || (await read.scan({ prefix: ['open', parent!] }).toArray()).length > 0 || 'no parent'
+  }
+  const deletes = async (parents: readonly (number | null)[]) => {
+    const state = parents.map((parent, id) => [['open', id], parent] as const)
+    const write = state.map(([key]) => ({ type: 'delete', key }) as const)
+    const rules = { version: 1, write: { keys: { prefix: [], allow } }, guests: { limits: { ruleMs: 60_000 } } }
+    return (await testRules(rules, { who: 'ada', state, write })).allowed
+  }
+
+  test('can be deleted, whatever its ids', () =>
+    fc.assert(
+      fc.asyncProperty(
+        fc.shuffledSubarray(upTo(12), { minLength: 12 }),
+        fc.array(fc.nat(2), { minLength: 12 }),
+        async (ids, skips) => {
+          const parentOf = (at: number) => (at === 0 ? null : ids[Math.max(0, at - 1 - skips[at]!)]!)
+          expect(await deletes(upTo(12).map(id => parentOf(ids.indexOf(id))))).toBe(true)
+        },
+      ),
+      { seed: 1, numRuns: 30 },
+    ))
+
+  test('is refused if it has a cycle, which no order deletes', async () => {
+    expect(await deletes([null, 0, 4, 2, 3])).toBe(false)
+  })
+})
+
+test('the search for an order ends with the time of the rule, and the refusal stands', async () => {
+  let [nowMs, runs] = [0, 0]
+  const steps = upTo(50).map(id => ({
+    row: { type: 'delete', key: encodeKey(id) } as const,
+    group: 'keys',
+    queried: [encodeRange({})],
+    fetched: [],
+  }))
+  const replay = new Replay(steps, {
+    clock: { now: () => nowMs },
+    ruleMs: 10,
+    pause: async () => void nowMs++,
+    dryRun: work => work({ change() {} } as never),
+    judgeIn: () => async () => (++runs % 7 === 0 ? { reason: 'no' } : undefined),
+  })
+  expect((await replay.refusals()).size).toBeGreaterThan(0)
+  expect(runs).toBe(3 * 49 + 10)
+})
+
+test.each<[string, (id: number, read: RuleRead) => Promise<unknown>]>([
+  ['get of a document', (id, read) => read.collections.loans!.get(id)],
+  ['getMany of documents', (id, read) => read.collections.loans!.getMany([id])],
+  ['get of a key', (id, read) => read.get(['open', id])],
+  ['getEntry', (id, read) => read.getEntry(['open', id])],
+  ['getMany of keys', (id, read) => read.getMany([['open', id]])],
+])('a batch that changes what its rule has read by %s gets one warning', async (name, fetch) => {
+  const { db, errors } = await start(async (_, change, read) => {
+    const id = change.key.at(-1) as number
+    await Promise.all([fetch(id, read), fetch(id + 1, read)])
+    return id < 10 || change.all.length > 0
+  })
+  const write = (ids: number[]) =>
+    name.includes('document')
+      ? db.collections.loans.putMany(ids.map(id => ({ id, by: 'ada' })))
+      : db.batch(ids.map(id => ({ type: 'put', key: ['open', id], value: 1 })))
+  for (const ids of [[0], [0, 2], [10, 11]]) await write(ids)
+  expect(errors).toEqual([])
+  for (const _ of [1, 2]) await write([0, 1])
+  expect(errors).toEqual([expect.stringMatching(/WARNING: the rule "\w+" reads with get.*change\.all/)])
 })
 
 test('a guest with thousands of rights has each of them, and no other', async () => {

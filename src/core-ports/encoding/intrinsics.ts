@@ -20,10 +20,14 @@ export function typedArrayLength(value: unknown): number {
   return lengthOf.call(value)
 }
 
+/** Whether a prototype only stands in for that of a class, as those of watched claims do (U17). */
+const standsIn = (prototype: unknown, type: unknown): boolean =>
+  Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value === type
+
 /** Whether the prototype is `Object.prototype`, of any realm, or null. */
 export function isPlainObject(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === null || prototype === Object.prototype) return true
+  if (prototype === null || prototype === Object.prototype || standsIn(prototype, Object)) return true
   return Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype as object, 'isPrototypeOf')
 }
 
@@ -32,5 +36,5 @@ export function isDirectInstance(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === null) return false
   const parent: unknown = Object.getPrototypeOf(prototype)
-  return parent === null || Object.getPrototypeOf(parent) === null
+  return parent === null || Object.getPrototypeOf(parent) === null || standsIn(prototype, Array)
 }

@@ -94,8 +94,11 @@ export class TransactionDefaults {
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
   /** Called for the document of each insert and put. */
   onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
-  /** Sees each query, write by query and total of a server function, and may throw (U17). */
-  declare onLookup: ((collection: string, lookup: Lookup) => void) | undefined
+  /**
+   * Sees each query, write by query and total of a server function (U17). It may throw, or return
+   * a later failure in the place of the lookup.
+   */
+  declare onLookup: ((collection: string, lookup: Lookup) => Promise<never> | undefined) | undefined
   /** Set if a page with other schemas may have called the function. */
   author: AuthorCheck | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */

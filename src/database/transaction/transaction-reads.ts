@@ -141,6 +141,10 @@ export class TransactionReads {
     }
   }
 
+  get isReading(): boolean {
+    return this.underWayCount > 0
+  }
+
   /** The keys that were read and recorded. */
   get keys(): readonly Uint8Array[] {
     return this.seen.checks.map(({ key }) => key)

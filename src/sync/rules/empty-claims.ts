@@ -7,23 +7,19 @@ import type { Who } from '../../api/types.ts'
 import { isRecord } from '../../collections/format/values.ts'
 import { isArray } from '../../core-ports/options.ts'
 import { caseOf } from './claim-cases.ts'
-import { isEmpty, isNamed, type Operand } from './operands.ts'
+import { isEmpty, isNamed } from './operands.ts'
+import type { Places } from './places.ts'
 
-/** The open operands of one run, by their place. The first line of a place is for the operator. */
-export class Places extends Map<string, Operand[]> {
-  /** @param source Names what is looked up, and has the call site in further lines. */
-  add(source: string, operands: Iterable<Operand>): void {
-    for (const operand of operands) {
-      if (!operand.isOpen) continue
-      // A branch or an element has another position in a run that leaves an earlier one out.
-      const place = `${operand.at.replace(/(?<=\.or)\[\d+]|(?<=\.anyOf)\.\d+/g, '')} of ${source}`
-      if (this.get(place)?.push(operand) === undefined) this.set(place, [operand])
-    }
-  }
+/** Where a run has passed on an empty claim, or may have. */
+export interface Suspicion {
+  readonly cause: string
+  /** The claim's value, as source text. */
+  readonly literal: string
+  readonly isSure: boolean
 }
 
-/** Runs the code for these claims without any effect, and fills `places`. True if it returns. */
-export type Probe = (claims: () => unknown, places: Places) => Promise<boolean>
+/** Runs a rule for these claims. */
+export type Probe = (claims: () => unknown) => Promise<{ readonly places: Places; readonly hasReturned: boolean }>
 
 /** Most checks of a claim accept one of these. The UUID's digits survive a change of case. */
 const standIns = [
@@ -58,72 +54,94 @@ export function viewOf<T extends object>(instance: T, onRead: (value: unknown, n
   return new Proxy<T>(instance, { get })
 }
 
-/**
- * Says where a run has passed on a claim with the value `empty`, or may have.
- * @param names The claims with that value which the run has read.
- * @param source The text of the app's function.
- */
-export async function passedClaim(
-  first: Places,
-  claims: Who['claims'],
-  empty: unknown,
-  names: readonly string[],
-  source: string,
-  probe: Probe,
-): Promise<{ readonly cause: string; readonly isSure: boolean } | undefined> {
-  const count = (places: Places, place: string, test: (value: unknown) => boolean): number =>
-    places.get(place)?.filter(({ value }) => test(value)).length ?? 0
-  const lost = (places: Places, place: string): boolean =>
-    count(places, place, one => one === empty) < count(first, place, one => one === empty)
-  // Code can derive other text from `''`, as `toLowerCase` does, but nothing from `null`.
-  const gained = (places: Places, place: string, other: unknown): boolean => {
-    const test = (one: unknown): boolean => (empty === null ? one === other : one !== empty)
-    return lost(places, place) && count(places, place, test) > count(first, place, test)
-  }
-  const runWith = async (changed: readonly string[], other: unknown) => {
-    const places = new Places()
-    const changedClaims = () =>
-      withEmpty(claims, '', (name, one) => (one === empty && changed.includes(name) ? other : one))
-    return { places, hasReturned: await probe(changedClaims, places) }
-  }
-  const verdict = (place: string, blamed: readonly string[], isSure: boolean) => ({
-    cause: `${place.split('\n')[0]} is ${empty === null ? null : "''"}, and the user lacks the claim "${blamed.join('" or "')}"`,
-    isSure,
-  })
+/** The places where a run has the value of claims that it has read: `null`, or `''`. */
+class Suspects {
+  readonly places: readonly string[]
+  private readonly first: Places
+  private readonly empty: unknown
+  private readonly names: readonly string[]
+  private readonly source: unknown
 
-  let open = [...first.keys()].filter(place => count(first, place, one => one === empty) > 0)
-  if (open.length === 0) return undefined
-  // A fallback such as `?? null` stays when the claims are absent.
-  const absent = (await runWith(names, undefined)).places
-  open = open.filter(place => lost(absent, place))
-  if (open.length === 0) return undefined
-  const caseAt = (place: string, name: string) => caseOf(source, name, empty, first.get(place)![0]!.fields)
-  const found = open.find(
-    place => gained(absent, place, undefined) && !names.some(name => caseAt(place, name) === 'compared'),
-  )
-  if (found !== undefined) return verdict(found, names, true)
-  // The code has checked a type. One claim changes at a time, because another may end the run.
-  let doubt: ReturnType<typeof verdict> | undefined
-  for (const name of names) {
-    const isMeant = (place: string): boolean => caseAt(place, name) !== undefined
-    let untold = open
-    for (const standIn of standIns) {
-      if (untold.length === 0) break
-      const { places, hasReturned } = await runWith([name], standIn)
-      const passed = untold.find(place => gained(places, place, standIn))
-      if (passed !== undefined && !isMeant(passed)) return verdict(passed, [name], true)
-      if (passed !== undefined) doubt ??= verdict(passed, [name], false)
-      // The code has accepted the value, and has another branch for it.
-      const isUsed = hasReturned && [...places.keys()].some(place => count(places, place, one => one === standIn) > 0)
-      untold = untold.filter(place => !isUsed && (places.get(place)?.length ?? 0) < first.get(place)!.length)
-    }
-    // No other value gets as far as these lookups, so only the field's name is left to go by.
-    for (const place of untold) {
-      const operand = first.get(place)![0]!
-      if (operand.at.endsWith('.eq')) continue
-      if (!isMeant(place) && isNamed(operand, name)) return verdict(place, [name], true)
-      doubt ??= verdict(place, [name], false)
-    }
+  /**
+   * @param names The claims with the value `empty` that the run has read.
+   * @param source The app's function, for its source text.
+   */
+  constructor(first: Places, empty: unknown, names: Iterable<string>, source: unknown) {
+    this.first = first
+    this.empty = empty
+    this.names = [...names]
+    this.source = source
+    this.places = [...first.keys()].filter(place => first.count(place, one => one === empty) > 0)
   }
-  return doubt
+
+  /** A call has only this evidence: the places of a run in which the claims are absent. */
+  byAbsence(absent: Places): Suspicion | undefined {
+    const lost = this.lostIn(absent)
+    const isCompared = (place: string): boolean => this.names.some(name => this.caseAt(place, name) === 'compared')
+    const passed = lost.find(place => this.arrives(absent, place, undefined) && !isCompared(place))
+    const place = passed ?? lost[0]
+    return place === undefined ? undefined : this.suspicion(place, this.names, passed !== undefined)
+  }
+
+  /** A rule cannot write, so it may also run with invented claims. */
+  async byStandIns(claims: Who['claims'], probe: Probe): Promise<Suspicion | undefined> {
+    const { first, empty, names } = this
+    const runWith = (changed: readonly string[], other: unknown) =>
+      probe(() => withEmpty(claims, '', (name, one) => (one === empty && changed.includes(name) ? other : one)))
+    const absent = (await runWith(names, undefined)).places
+    const found = this.byAbsence(absent)
+    if (found === undefined || found.isSure) return found
+    // The code has checked a type. One claim changes at a time, because another may end the run.
+    const lost = this.lostIn(absent)
+    let doubt: Suspicion | undefined
+    for (const name of names) {
+      const isMeant = (place: string): boolean => this.caseAt(place, name) !== undefined
+      let untold = lost
+      for (const standIn of standIns) {
+        if (untold.length === 0) break
+        const { places, hasReturned } = await runWith([name], standIn)
+        const passed = untold.find(place => this.arrives(places, place, standIn))
+        if (passed !== undefined && !isMeant(passed)) return this.suspicion(passed, [name], true)
+        if (passed !== undefined) doubt ??= this.suspicion(passed, [name], false)
+        // The code has accepted the value, and has another branch for it.
+        const isUsed = hasReturned && [...places.keys()].some(place => places.count(place, one => one === standIn) > 0)
+        untold = untold.filter(place => !isUsed && (places.get(place)?.length ?? 0) < first.get(place)!.length)
+      }
+      // No other value gets as far as these lookups, so only the field's name is left to go by.
+      for (const place of untold) {
+        const operand = first.get(place)![0]!
+        if (operand.at.endsWith('.eq')) continue
+        if (!isMeant(place) && isNamed(operand, name)) return this.suspicion(place, [name], true)
+        doubt ??= this.suspicion(place, [name], false)
+      }
+    }
+    return doubt
+  }
+
+  /** A fallback such as `?? null` stays when the claims are absent. */
+  private lostIn(absent: Places): readonly string[] {
+    return this.places.filter(place => this.first.isLostIn(absent, place, this.empty))
+  }
+
+  /** Whether the run with `other` in the claims has that value in the place of the empty one. */
+  private arrives(places: Places, place: string, other: unknown): boolean {
+    const { first, empty } = this
+    // Code can derive other text from `''`, as `toLowerCase` does, but nothing from `null`.
+    const test = (one: unknown): boolean => (empty === null ? one === other : one !== empty)
+    return first.isLostIn(places, place, empty) && places.count(place, test) > first.count(place, test)
+  }
+
+  private caseAt(place: string, name: string) {
+    return caseOf(`${this.source}`, name, this.empty, this.first.get(place)![0]!.fields)
+  }
+
+  private suspicion(place: string, blamed: readonly string[], isSure: boolean): Suspicion {
+    const literal = this.empty === null ? 'null' : "''"
+    const cause = `${place.split('\n')[0]} is ${literal}, and the user lacks the claim "${blamed.join('" or "')}"`
+    return { cause, literal, isSure }
+  }
 }
+
+/** One for each empty value that the run has both read from a claim and looked up. */
+export const suspectsIn = (first: Places, read: ReadonlyMap<unknown, Iterable<string>>, source: unknown): Suspects[] =>
+  [...read].map(([empty, names]) => new Suspects(first, empty, names, source)).filter(({ places }) => places.length > 0)

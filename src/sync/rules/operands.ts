@@ -1,10 +1,18 @@
 /** Lists the values in a lookup, so that U17 can judge each of them. */
-import { isRecord } from '../../collections/format/values.ts'
+import { isRecord, type Path } from '../../collections/format/values.ts'
 import { boundNames } from '../../collections/query/ranges.ts'
 import { assertOrFits } from '../../collections/query/where.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
+
+/** A branch of `or`, an element of `anyOf` that is not negated, or a scope of `read`. */
+export interface Alternative {
+  /** One object for all alternatives of a list, with the place of that list in the query. */
+  readonly list: { readonly path: Path }
+  readonly position: number
+  readonly value: unknown
+}
 
 export interface Operand {
   /** Its place in the lookup, such as `where.email`. */
@@ -14,6 +22,14 @@ export interface Operand {
   readonly value: unknown
   /** It may select other users' documents: it is not negated, nor beside the user's id. */
   readonly isOpen: boolean
+  /** The innermost one that it is a part of. */
+  readonly alternative: Alternative | undefined
+}
+
+/** A part of a lookup, which may have several operands. */
+interface Part extends Omit<Operand, 'value'> {
+  readonly path: Path
+  readonly isNegated?: boolean
 }
 
 export const isEmpty = (value: unknown): boolean => (value ?? '') === ''
@@ -24,11 +40,24 @@ export const bare = (name = ''): string => name.replace(/^.*[./:]|[_-]/g, '').to
 export const isNamed = ({ fields }: Operand, claim: string): boolean =>
   fields.some(one => one !== undefined && bare(one) === bare(claim))
 
-export function* operandsOf(lookup: Lookup, definition: Definition | undefined, userId: string): Iterable<Operand> {
+/** @param alternative For the lookup of a scope: that scope. */
+export function* operandsOf(
+  lookup: Lookup,
+  definition: Definition | undefined,
+  userId: string,
+  alternative?: Alternative,
+): Iterable<Operand> {
   const isOpenWith = (values: unknown): boolean => !(isArray(values) && values.includes(userId))
+  const partOf = (at: string, fields: Operand['fields'], isOpen: boolean) => ({
+    at,
+    path: [at],
+    fields,
+    isOpen,
+    alternative,
+  })
   if ('total' in lookup) {
     const { by = [] } = definition?.declaredTotals?.find(({ name }) => name === lookup.total) ?? {}
-    return yield* inColumns(lookup.values, 'values', by, isOpenWith(lookup.values))
+    return yield* inColumns(lookup.values, partOf('values', by, isOpenWith(lookup.values)))
   }
   const { query } = lookup
   if (typeof query !== 'object' || query === null) return
@@ -43,9 +72,9 @@ export function* operandsOf(lookup: Lookup, definition: Definition | undefined, 
   for (const name of boundNames) parts[name] = bounded
   parts['match'] = named?.words ?? []
   for (const [at, fields] of Object.entries(parts))
-    if (at in query) yield { at, fields, value: Reflect.get(query, at), isOpen }
-  yield* inColumns(eq, 'eq', columns, isOpen)
-  yield* inWhere(where, 'where', isOpen, userId)
+    if (at in query) yield { at, fields, value: Reflect.get(query, at), isOpen, alternative }
+  yield* inColumns(eq, partOf('eq', columns, isOpen))
+  yield* inWhere(where, partOf('where', [], isOpen), userId)
 }
 
 /** Whether each document that meets the condition has this id in some field. */
@@ -58,34 +87,49 @@ function requires(where: unknown, id: string): boolean {
   })
 }
 
-function* inColumns(values: unknown, at: string, columns: Operand['fields'], isOpen: boolean): Iterable<Operand> {
-  if (isArray(values))
-    for (const [i, value] of values.entries()) yield* inTest(value, `${at}[${i}]`, columns[i], isOpen)
+function inner(part: Part, step: string | number, at = `.${step}`): Part {
+  return { ...part, at: part.at + at, path: [...part.path, step] }
 }
 
-function* inWhere(where: unknown, at: string, isOpen: boolean, userId: string): Iterable<Operand> {
+function* inColumns(values: unknown, part: Part): Iterable<Operand> {
+  if (isArray(values))
+    for (const [i, value] of values.entries())
+      yield* inTest(value, { ...inner(part, i, `[${i}]`), fields: [part.fields[i]] })
+}
+
+function* inWhere(where: unknown, part: Part, userId: string): Iterable<Operand> {
   if (!isRecord(where)) return
   for (const [name, test] of Object.entries(where)) {
-    if (name !== 'or' || !isArray(test)) yield* inTest(test, `${at}.${name}`, name, isOpen)
+    const list = inner(part, name)
+    if (name !== 'or' || !isArray(test)) yield* inTest(test, { ...list, fields: [name] })
     else
-      for (const [i, branch] of test.entries())
-        yield* inWhere(branch, `${at}.or[${i}]`, isOpen && !requires(branch, userId), userId)
+      for (const [position, value] of test.entries()) {
+        const branch = { ...inner(list, position, `[${position}]`), alternative: { list, position, value } }
+        yield* inWhere(value, { ...branch, isOpen: part.isOpen && !requires(value, userId) }, userId)
+      }
   }
 }
 
 /** A value, or operators such as `{ not: { anyOf: [] } }`. */
-function* inTest(test: unknown, at: string, field: string | undefined, isOpen: boolean, depth = 0): Iterable<Operand> {
-  if (!isRecord(test) && !isArray(test)) yield { at, fields: [field], value: test, isOpen }
-  else if (depth < 3)
-    for (const [name, one] of Object.entries(test))
-      yield* inTest(one, `${at}.${name}`, field, isOpen && name !== 'not', depth + 1)
+function* inTest(test: unknown, part: Part, depth = 0): Iterable<Operand> {
+  const { at, path, fields, isOpen, alternative, isNegated } = part
+  if (!isRecord(test) && !isArray(test)) return yield { at, fields, value: test, isOpen, alternative }
+  if (depth === 3) return
+  const isAnyOf = isArray(test) && path.at(-1) === 'anyOf' && !isNegated
+  for (const [name, value] of Object.entries(test)) {
+    const own = isAnyOf ? { alternative: { list: part, position: Number(name), value } } : undefined
+    const negated = name === 'not' ? { isOpen: false, isNegated: true } : undefined
+    yield* inTest(value, { ...inner(part, name), ...own, ...negated }, depth + 1)
+  }
 }
 
+type Scope = readonly [lookup: Lookup, collection: string, values: readonly unknown[]]
+
 /** The scopes that `read` has returned, each as the lookup that it opens. */
-export function* lookupsInScopes(given: unknown, path: readonly string[] = []): Iterable<readonly [Lookup, string]> {
+export function* lookupsInScopes(given: unknown, path: readonly string[] = []): Iterable<Scope> {
   const [collection, index, total] = path
   if (isRecord(given)) for (const [name, one] of Object.entries(given)) yield* lookupsInScopes(one, [...path, name])
   else if (!isArray(given)) return
   else if (collection === undefined) for (const one of given.filter(isRecord)) yield* lookupsInScopes(one)
-  else yield [total === undefined ? { query: { index, eq: given } } : { total, values: given }, collection]
+  else yield [total === undefined ? { query: { index, eq: given } } : { total, values: given }, collection, given]
 }

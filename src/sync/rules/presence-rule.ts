@@ -39,11 +39,17 @@ export class PresenceRule {
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
     const { rules, limits, report, collectionsIn } = this.host
     const { presence } = rules
+    const orDefault = (verdict: unknown = this.access === 'member'): unknown => verdict
     try {
-      if (typeof presence !== 'function') return this.rightsOf(who, presence)
+      if (typeof presence !== 'function') return this.rightsOf(who, orDefault(presence))
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const ask = (user: Who, read: RuleReader) => presence(user, read, this.access)
-      return this.rightsOf(who, await reader.run(this.host, 'presence', who, presence, ask))
+      const verdict = await reader.run(this.host, who, {
+        name: 'presence',
+        source: presence,
+        grants: result => (result === false ? [] : [result]),
+        code: async (user, read) => orDefault(await presence(user, read, this.access)),
+      })
+      return this.rightsOf(who, verdict)
     } catch (error) {
       const isLate = error instanceof ForGuest
       if (!isRetry) report(isLate ? error : new RuleCrash('the rule "presence" has failed', error, who.id))
@@ -56,7 +62,7 @@ export class PresenceRule {
   }
 
   /** PRESENCE10 */
-  private rightsOf({ id }: Who, verdict: unknown = this.access === 'member'): ReadRights {
+  private rightsOf({ id }: Who, verdict: unknown): ReadRights {
     if (verdict === false) return noRights
     const { claims, ...others } = verdict === true ? { claims: {} } : Object(verdict)
     // A document that the rule has read and returned by mistake must not be shown to all tabs.

@@ -79,9 +79,12 @@ export class ReadRule {
     if (rules.read === undefined) return noRights
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const given = await reader.run(this.host, 'read', who, rules.read, async (user, read) =>
-        read.checkedScopes(await rules.read?.(user, read)),
-      )
+      const given = await reader.run(this.host, who, {
+        name: 'read',
+        source: rules.read,
+        grants: result => (isArray(result) ? result : [result]),
+        code: async (user, read) => read.checkedScopes(await rules.read?.(user, read)),
+      })
       const rights = new ReadRights(given, documents)
       if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
       return rights
@@ -115,9 +118,12 @@ export class ReadRule {
     if (rules.access === undefined) return 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const access = await reader.run(this.host, 'access', who, rules.access, (user, read) =>
-        rules.access?.(user, read),
-      )
+      const access = await reader.run(this.host, who, {
+        name: 'access',
+        source: rules.access,
+        grants: result => (result === 'member' ? ['guest', 'member'] : result === 'guest' ? ['guest'] : []),
+        code: (user, read) => rules.access?.(user, read),
+      })
       if (access === 'member' || access === 'guest' || access === false) return access
       throw invalid(`the rule "access" must return 'member', 'guest' or false, not ${shown(access)}`)
     } catch (error) {

@@ -3,25 +3,33 @@
  * applies the operations one by one, in a transaction that is never committed. A rule runs again
  * there if it has queried what another operation of the write changes.
  *
- * U16  A replay allows nothing. It refuses a write that fails in the given order, and also with the
- *      refused operations first or last: a write may remove the role that allows it, or replace all
- *      documents of a minimum. A deletion that is refused only for deletions in another collection
- *      passes, because no order may exist for a project and its memberships.
+ * U16  A replay allows nothing. It refuses a write unless it finds an order in which each operation
+ *      passes: a write may remove the role that allows it, replace all documents of a minimum, or
+ *      delete a tree from its leaves up. A deletion that is refused only for deletions in another
+ *      collection passes, because no order may exist for a project and its memberships.
  */
 import { isInRange } from '../../base/bytes.ts'
 import { keyText } from '../../base/key-map.ts'
+import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
+import { encodeKey } from '../../core-ports/encoding/key.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import type { Clock } from '../../platform.ts'
+import { ForGuest, limited } from '../protocol/errors.ts'
 import { type ReplayedOp, ReplayState } from './replay-state.ts'
-import type { Queried } from './rule-reader.ts'
+import type { Fetched, Queried } from './rule-reader.ts'
 
 export interface Step extends ReplayedOp {
   /** The step's collection or, for a key, its rule. */
   readonly group: string
   /** What the step's rule has queried. Empty if the rule must not run again. */
   readonly queried: readonly Queried[]
+  /** What the step's rule has read by `get`. Empty if the rule considers the rest of the write. */
+  readonly fetched: readonly Fetched[]
 }
 
 export interface ReplayHost<Refusal> {
+  readonly clock: Pick<Clock, 'now'>
+  readonly ruleMs: number
   readonly pause: () => Promise<void>
   readonly dryRun: (work: (tx: CoreTransaction) => Promise<void>) => Promise<void>
   /** Returns a function that runs the rule of a step in this transaction. */
@@ -32,31 +40,73 @@ export interface ReplayHost<Refusal> {
 export class Replay<Refusal extends { readonly reason: string | undefined }> {
   private readonly steps: readonly Step[]
   private readonly host: ReplayHost<Refusal>
+  /** The steps whose rule has queried what another step changes. */
+  private readonly outdated: ReadonlySet<number>
 
   constructor(steps: readonly Step[], host: ReplayHost<Refusal>) {
     this.steps = steps
     this.host = host
+    this.outdated = this.findOutdated()
   }
 
   /** The refusals that count, by position. */
   async refusals(): Promise<ReadonlyMap<number, Refusal>> {
     const given = [...this.steps.keys()]
-    const outdated = this.outdated()
-    const first = await this.refusedIn(given, outdated)
+    const first = await this.refusedIn(given)
     if (first.size === 0) return first
     const refused = [...first.keys()]
-    const second = await this.refusedIn(this.withFirst(refused, given), outdated)
+    const order = this.split(refused, given).flat()
+    const second = await this.refusedIn(order)
     if (second.size === 0) return second
-    const last = this.withFirst(refused.toReversed(), given.toReversed()).toReversed()
-    if (last.some((i, at) => i !== at) && (await this.refusedIn(last, outdated)).size === 0) return new Map()
+    const last = this.split(refused.toReversed(), given.toReversed()).flat().toReversed()
+    if (last.some((i, at) => i !== at) && (await this.refusedIn(last)).size === 0) return new Map()
+    if (await this.passesLater(order, second)) return new Map()
     // The caller knows only the given order, but a removed role there is not the real reason.
     const reasons = new Set([...second.values()].map(({ reason }) => reason))
     const confirmed = [...first].filter(([, { reason }]) => reasons.has(reason))
     return confirmed.length > 0 ? new Map(confirmed) : second
   }
 
-  /** The steps whose rule has queried what another step changes. */
-  private outdated(): ReadonlySet<number> {
+  /** The steps that are not replayed, although their rule has fetched what another one changes. */
+  unchecked(): number[] {
+    const fetching = this.steps.flatMap(({ fetched }, i) => (fetched.length > 0 && !this.outdated.has(i) ? i : []))
+    if (fetching.length === 0) return []
+    const nameOf = (key: Uint8Array, collection = ''): string => `${collection.length} ${collection}${keyText(key)}`
+    const names = this.steps.map(({ row, definition }) =>
+      definition === undefined ? nameOf(row.key) : nameOf(row.key.subarray(prefixBytes), definition.name),
+    )
+    const writes = new Map<string, number>()
+    for (const name of names) writes.set(name, (writes.get(name) ?? 0) + 1)
+    return fetching.filter(i =>
+      this.steps[i]!.fetched.some(one => {
+        const name = 'key' in one ? nameOf(encodeKey(one.key)) : nameOf(encodeId(one.id, 'id'), one.collection)
+        return (writes.get(name) ?? 0) > Number(name === names[i])
+      }),
+    )
+  }
+
+  /** Goes on moving the refused steps first. A tree needs at most one round for each level. */
+  private async passesLater(start: readonly number[], refusals: ReadonlyMap<number, Refusal>): Promise<boolean> {
+    const endMs = this.host.clock.now() + this.host.ruleMs
+    const tried = new Set([`${start}`])
+    let [order, refused] = [start, refusals]
+    try {
+      while (refused.size > 0 && tried.size <= this.steps.length) {
+        const [moved, others] = this.split([...refused.keys()], order)
+        // They have been refused in their order, as a chain of parents and children is.
+        order = [...this.reversed(moved), ...others]
+        if (tried.has(`${order}`)) break
+        tried.add(`${order}`)
+        refused = await this.refusedIn(order, endMs)
+      }
+    } catch (error) {
+      // At a limit of time or of reads the search ends, and the rule's own refusal stands.
+      if (!(error instanceof ForGuest)) throw error
+    }
+    return refused.size === 0
+  }
+
+  private findOutdated(): ReadonlySet<number> {
     const keys = this.steps.filter(({ definition }) => definition === undefined)
     const documents = new Map<string, Step[]>()
     for (const step of this.steps) {
@@ -73,17 +123,31 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
     return new Set(this.steps.flatMap((step, i) => (isOutdated(step) ? i : [])))
   }
 
-  /** The steps on one key keep their order, so that the replay ends in the state of the write. */
-  private withFirst(refused: readonly number[], given: readonly number[]): number[] {
-    const textAt = (i: number): string => keyText(this.steps[i]!.row.key)
-    const places = new Map(given.map((i, at) => [i, at]))
-    const lastRefused = new Map(refused.map(i => [textAt(i), places.get(i)!]))
-    const isMoved = (i: number, at: number): boolean => at <= (lastRefused.get(textAt(i)) ?? -1)
-    return [...given.filter(isMoved), ...given.filter((i, at) => !isMoved(i, at))]
+  private keyAt(i: number): string {
+    return keyText(this.steps[i]!.row.key)
   }
 
-  private async refusedIn(order: readonly number[], judged: ReadonlySet<number>): Promise<Map<number, Refusal>> {
-    const refused = await this.play(order, judged)
+  /**
+   * The refused steps, and the others. The steps on one key keep their order, so that the replay
+   * ends in the state of the write.
+   */
+  private split(refused: readonly number[], given: readonly number[]): [number[], number[]] {
+    const places = new Map(given.map((i, at) => [i, at]))
+    const lastRefused = new Map(refused.map(i => [this.keyAt(i), places.get(i)!]))
+    const isMoved = (i: number, at: number): boolean => at <= (lastRefused.get(this.keyAt(i)) ?? -1)
+    return [given.filter(isMoved), given.filter((i, at) => !isMoved(i, at))]
+  }
+
+  /** The steps on one key keep their order here, too. */
+  private reversed(order: readonly number[]): number[] {
+    const byKey = new Map<string, number[]>()
+    for (const i of order) if (byKey.get(this.keyAt(i))?.push(i) === undefined) byKey.set(this.keyAt(i), [i])
+    return [...byKey.values()].reverse().flat()
+  }
+
+  /** @throws ForGuest after `endMs`, and as the rules do. */
+  private async refusedIn(order: readonly number[], endMs = Number.POSITIVE_INFINITY): Promise<Map<number, Refusal>> {
+    const refused = await this.play(order, this.outdated, endMs)
     const deletes = (i: number): boolean => this.steps[i]!.row.type === 'delete'
     const groupAt = (i: number): string => this.steps[i]!.group
     const deletions = [...refused.keys()].filter(deletes)
@@ -91,13 +155,13 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
       const kept = order.filter(i => !deletes(i) || groupAt(i) === group)
       if (kept.length === order.length) continue
       const own = new Set(deletions.filter(i => groupAt(i) === group))
-      const still = await this.play(kept, own)
+      const still = await this.play(kept, own, endMs)
       for (const i of own) if (!still.has(i)) refused.delete(i)
     }
     return refused
   }
 
-  private async play(order: readonly number[], judged: ReadonlySet<number>): Promise<Map<number, Refusal>> {
+  private async play(order: readonly number[], judged: ReadonlySet<number>, endMs: number) {
     const refused = new Map<number, Refusal>()
     // The rules have allowed the first step in this very state.
     const last = order.findLastIndex(i => judged.has(i))
@@ -106,6 +170,7 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
       const [state, judge] = [new ReplayState(tx), this.host.judgeIn(tx)]
       for (let at = 1; at <= last; at++) {
         await this.host.pause()
+        if (this.host.clock.now() > endMs) throw limited('ruleMs', 'no order of the operations was found in time')
         await state.apply(this.steps[order[at - 1]!]!)
         const position = order[at]!
         const refusal = judged.has(position) ? await judge(position) : undefined

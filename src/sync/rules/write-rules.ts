@@ -22,8 +22,9 @@ import type { ReadRights } from './read-rights.ts'
 import { Replay, type Step } from './replay.ts'
 import type { ReplayedOp } from './replay-state.ts'
 import { RuleCrash } from './rule-crash.ts'
-import { type Queried, RuleReader } from './rule-reader.ts'
+import { type Fetched, type Queried, RuleReader } from './rule-reader.ts'
 import { type Change, prefixBytes, type RuleRead, type RulesHost, type WriteRule } from './rules.ts'
+import { warnOnce } from './warn-once.ts'
 
 interface Named {
   readonly name: string
@@ -72,16 +73,23 @@ interface Decision extends Verdict {
   readonly seen?: Seen
 }
 
-/** What one run of a rule has looked at. */
-interface Seen {
-  readonly queried: readonly Queried[]
+/** How a rule has looked at the rest of the write. */
+interface Looks {
   /** `change.all` */
-  readonly all: boolean
+  all: boolean
   /** `change.all`, after the rule has listed the fields of its change. */
-  readonly listed: boolean
+  listed: boolean
   /** `read.after` */
-  readonly after: boolean
+  after: boolean
 }
+
+/** What a rule has looked at for one operation. */
+interface Seen extends Readonly<Looks> {
+  readonly queried: readonly Queried[]
+  readonly fetched: readonly Fetched[]
+}
+
+const noLooks = (): Looks => ({ all: false, listed: false, after: false })
 
 interface RunOptions {
   /** Whether the rule has looked at a document that is not validated yet. */
@@ -94,11 +102,12 @@ interface RunOptions {
 /** Stands for the result of a rule that has thrown. */
 const failed = Symbol('failed')
 
+const replayAdvice =
+  '; it refuses this only after other operations of the same write. If they are valid together, let the rule read change.all before it copies its change'
+
 export class WriteRules {
   private readonly rules: readonly Named[]
   private readonly host: RulesHost
-  /** The names of the rules that have had their warning. */
-  private readonly warned = new Set<string>()
 
   constructor(host: RulesHost) {
     this.host = host
@@ -141,7 +150,7 @@ export class WriteRules {
     await this.checkReferences(documents, rights)
     if (all.length < 2) return
     for (const refusal of (await this.replay(write, all, decisions, documents.validated)).values())
-      assertAllowed(refusal)
+      assertAllowed(refusal, write.isMember, replayAdvice)
   }
 
   /** Returns the refusals of U16. A rule that looks at `change.all` adds the operations itself. */
@@ -155,7 +164,8 @@ export class WriteRules {
     const steps = [...write.ops.map(row => ({ row })), ...documents].map((op, i): Step => {
       const { allowed, collection, rule, seen } = decisions[i]!
       const group = collection === undefined ? `keys of ${rule}` : `documents of ${collection}`
-      return { ...op, group, queried: seen !== undefined && allowed && !adding.has(rule) ? seen.queried : [] }
+      const { queried = [], fetched = [] } = (allowed && !adding.has(rule) && seen) || {}
+      return { ...op, group, queried, fetched: seen?.after ? [] : fetched }
     })
     // Few writes need a reader of the state before them, and it indexes all operations.
     let readerBefore: WriteReader | undefined
@@ -176,23 +186,29 @@ export class WriteRules {
         if (tx.reads.hasOuterFailed) throw tooManyReads(rule!)
         if (again.allowed || again.seen!.all || usesAll) return undefined
         // The rule may allow for the rest of the write, as with `count + 1`.
-        if (seen!.after) return void this.warn(rule!)
+        if (seen!.after) return void this.warnOfAfter(rule!)
         return { ...again, crash: crashes[0] }
       }
     }
-    const refusals = await new Replay(steps, { ...write, judgeIn }).refusals()
+    const replay = new Replay(steps, { ...write, judgeIn, clock: this.host.clock, ruleMs: this.host.limits.ruleMs })
+    const refusals = await replay.refusals()
     const [first] = refusals.values()
     if (first?.crash !== undefined) this.host.report(first.crash)
+    if (first === undefined) for (const i of replay.unchecked()) this.warnOfGet(decisions[i]!.rule!)
     return refusals
   }
 
-  private warn(rule: string): void {
-    if (this.warned.has(rule)) return
-    this.warned.add(rule)
-    this.host.report(
-      new Error(
-        `WARNING: the rule "${rule}" counts or searches what the same write changes. It has allowed operations that it would refuse one by one, because a rule that uses read.after is judged only in the state before the write. If it is a limit, add the operations in change.all. A rule that reads change.all gets no warning.`,
-      ),
+  private warnOfAfter(rule: string): void {
+    warnOnce(
+      this.host,
+      `the rule "${rule}" counts or searches what the same write changes. It has allowed operations that it would refuse one by one, because a rule that uses read.after is judged only in the state before the write. If it is a limit, add the operations in change.all. A rule that reads change.all gets no warning.`,
+    )
+  }
+
+  private warnOfGet(rule: string): void {
+    warnOnce(
+      this.host,
+      `the rule "${rule}" reads with get what another operation of the same write changes. It sees only the state before the write, so it may allow operations that it would refuse one by one. If they exclude each other, check the operations in change.all. A rule that reads change.all gets no warning.`,
     )
   }
 
@@ -250,20 +266,24 @@ export class WriteRules {
       return { ...about, allowed: false, rule: undefined, reason: 'there is no rule for this key', reads: [] }
     const { name, rule } = named
     await pause()
-    const before = { reads: reader.reads.length, queried: reader.queried.length, afters: reader.afters }
-    const looks = { all: false, listed: false }
-    // What a further run of U17 looks at does not count.
-    const changeFor = (read: WriteReader) => withAll(one, isAlone ? [one] : all, read === reader ? looks : { ...looks })
+    const before = { reads: reader.reads.length, queried: reader.queried.length, fetched: reader.fetched.length }
+    reader.looks = noLooks()
     const verdict = await reader
-      .run(this.host, name, who, rule.allow, (user, read) => rule.allow(user, changeFor(read), read))
+      .run(this.host, who, {
+        name,
+        source: rule.allow,
+        grants: result => (result === true ? [true] : []),
+        code: (user, read, isCloned) =>
+          rule.allow(user, withAll(one, isAlone ? [one] : all, read.looks, isCloned), read),
+      })
       .catch(error => !isEarly?.() && this.failureOf(error, name, report))
     const allowed = verdict === true
     const fallback = verdict === failed ? 'the rule has failed' : 'not allowed'
     const reason = allowed ? undefined : typeof verdict === 'string' ? verdict : fallback
     const seen = {
       queried: reader.queried.slice(before.queried),
-      ...looks,
-      after: reader.afters > before.afters,
+      fetched: reader.fetched.slice(before.fetched),
+      ...reader.looks,
     }
     return { ...about, allowed, rule: name, reason, reads: reader.reads.slice(before.reads), returned: verdict, seen }
   }
@@ -284,12 +304,13 @@ export class WriteRules {
 /**
  * A spread or a log lists the fields of a change, and then reads `all` like any other. That must
  * not switch a limit off, so such a look counts only as `listed`.
+ * @param isCloned `structuredClone` lists the fields too, but refuses the proxy that notices it.
  */
-function withAll(one: Omit<Change, 'all'>, all: Change['all'], seen: { all: boolean; listed: boolean }): Change {
-  let isListed = false
+function withAll(one: Omit<Change, 'all'>, all: Change['all'], looks: Looks, isCloned: boolean): Change {
+  let isListed = isCloned
   const others = {
     get all() {
-      seen[isListed ? 'listed' : 'all'] = true
+      looks[isListed ? 'listed' : 'all'] = true
       return all
     },
   }
@@ -298,17 +319,22 @@ function withAll(one: Omit<Change, 'all'>, all: Change['all'], seen: { all: bool
     return Reflect.ownKeys(change)
   }
   // A spread would look at the document.
-  return new Proxy(Object.defineProperties(others, Object.getOwnPropertyDescriptors(one)), { ownKeys }) as Change
+  const change = Object.defineProperties(others, Object.getOwnPropertyDescriptors(one)) as Change
+  return isCloned ? change : new Proxy<Change>(change, { ownKeys })
 }
 
-function assertAllowed({ key, collection, allowed, rule, reason, returned }: Decision, isMember = false): void {
+function assertAllowed(
+  { key, collection, allowed, rule, reason, returned }: Decision,
+  isMember = false,
+  advice = '',
+): void {
   if (allowed) return
   const shown = collection === undefined ? shownKey(key) : `${collection} ${shownKey(key)}`
   const users = isMember ? 'members' : 'guests'
   const message =
     rule === undefined
       ? `no rule lets ${users} write ${shown}; add one to write in defineRules`
-      : `rule "${rule}": ${reason} (${shown})`
+      : `rule "${rule}": ${reason} (${shown})${advice}`
   throw new ForGuest(withReason(new HarmonyError('FORBIDDEN', message), returned))
 }
 
@@ -317,8 +343,8 @@ const tooManyReads = (rule: string): ForGuest =>
 
 class WriteReader extends RuleReader implements RuleRead {
   private readonly written: ReadonlyMap<string, RuledOp>
-  /** Counts the calls of `after`. */
-  afters = 0
+  /** The looks for the current operation. */
+  looks = noLooks()
 
   constructor(state: Reader, written: ReadonlyMap<string, RuledOp>, max: number) {
     super(state, max)
@@ -329,8 +355,15 @@ class WriteReader extends RuleReader implements RuleRead {
     return new WriteReader(this.reader, this.written, this.max)
   }
 
+  /** A look exempts a rule from the replay, so it counts only if each run has taken it. */
+  protected override adopt(other: WriteReader): void {
+    super.adopt(other)
+    const [own, { all, listed, after }] = [this.looks, other.looks]
+    this.looks = { all: own.all && all, listed: own.listed || listed || own.all !== all, after: own.after && after }
+  }
+
   async after<V = unknown>(key: Key): Promise<V | undefined> {
-    this.afters++
+    this.looks.after = true
     const op = this.written.get(keyText(encodeKey(key)))
     return op === undefined ? this.get<V>(key) : (changeOf(op).value as V | undefined)
   }

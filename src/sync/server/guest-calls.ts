@@ -11,6 +11,7 @@ import { unknownToHost } from '../../collections/inference/revision.ts'
 import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
 import { filled } from '../../core-ports/encoding/blobs.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
+import { pause } from '../../core-ports/pause.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
@@ -18,9 +19,11 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/
 import { hangs } from '../../drafts/send/hanging.ts'
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
+import { guardedCall } from '../rules/call-guard.ts'
 import { startOfCallSite } from '../rules/call-site.ts'
-import { ClaimGuard, type GuardHost } from '../rules/claim-guard.ts'
+import type { GuardHost } from '../rules/claim-guard.ts'
 import { inTime } from '../rules/in-time.ts'
+import type { Lookups } from '../rules/lookups.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
 import { timerShareOf } from './fair/tenants.ts'
 import { tellsOfSystem } from './system-errors.ts'
@@ -76,28 +79,28 @@ export class GuestCalls {
       )
     tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
-    const guard = new ClaimGuard(this.host, `the function "${name}"`, true)
-    const runIn = async (one: CoreTransaction, caller: Who, watcher: ClaimGuard, by?: AuthorFields) => {
-      one.defaults.onLookup = (collection, lookup) => watcher.check(lookup, collection)
+    const runIn = async (one: CoreTransaction, caller: Who, lookups: Lookups, by?: AuthorFields) => {
+      one.defaults.onLookup = (collection, lookup) =>
+        lookups.check(lookup, collection) === undefined ? this.endOfRun(one) : undefined
       const given = decodeArgument(request.args)
       if (typeof call === 'function') return startOfCallSite(() => call(calledBy(one, caller), given))
       const args = call.args === undefined ? given : await validated(call.args, given, request, by)
       return startOfCallSite(() => call.run(calledBy(one, caller), args))
     }
-    const again = async (caller: Who, probe: ClaimGuard): Promise<void> => {
+    const again = async (caller: Who, lookups: Lookups): Promise<void> => {
       tx.assertOpen()
       await dryRun(async other => {
         other.reads.startBeside(tx.reads)
         // It would wait for the locks of the first run.
         other.lockOf = () => undefined
-        await runIn(other, caller, probe).finally(() => other.documentsWritten())
+        await runIn(other, caller, lookups).finally(() => other.documentsWritten())
       })
     }
-    const running = guard.run(who, {
+    const running = guardedCall(this.host, who, {
+      what: `the function "${name}"`,
       source: typeof call === 'function' ? call : call.run,
-      code: caller => runIn(tx, caller, guard, author),
+      code: (caller, lookups) => this.timed(request, tx, () => runIn(tx, caller, lookups, author)),
       again,
-      timed: work => this.timed(request, tx, work),
     })
     const result = await running.finally(() => {
       // The rule `read` may run next, in the same transaction.
@@ -111,6 +114,16 @@ export class GuestCalls {
       this.host.report(error instanceof ForGuest ? error.error : error)
       throw error instanceof ForGuest ? error : new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
     }
+  }
+
+  /**
+   * Fails the lookup at which a further run ends (U17). The function may first await its other
+   * reads. A rejection before that would be unhandled, which can end the process.
+   */
+  private async endOfRun({ reads }: CoreTransaction): Promise<never> {
+    do await pause(this.host.clock, 0)
+    while (reads.isReading)
+    throw new Error('this run only shows the host how the call uses its claims; it ends here, and is discarded')
   }
 
   private async encoded(result: unknown, name: string): Promise<Uint8Array> {
