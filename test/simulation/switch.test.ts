@@ -176,7 +176,8 @@ describe.each([true, false])('with witness: %s', witness => {
     const openLog = directory.openLog.bind(directory)
     const error = new HarmonyError('QUOTA', 'the disk is full')
     directory.openLog = (name, done) => (name.startsWith('merge-') ? done({ ok: false, error }) : openLog(name, done))
-    expect(await run(codeOf(phone.db.cluster.join(next)))).toBe('QUOTA')
+    const refusal = { code: 'QUOTA', message: expect.stringContaining("join with onConflict: 'discard-local'") }
+    await expect(run(phone.db.cluster.join(next))).rejects.toMatchObject(refusal)
     await w.until(phone, { witness: 'moved', room: decodeLink(w.link).room })
     expect(await w.keysOf(phone)).toBe('note,photo')
   })
