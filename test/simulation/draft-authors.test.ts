@@ -55,9 +55,16 @@ const mutators = {
   async ensure({ collections: { notes } }: Tx, ids: number[]) {
     for (const id of ids) if ((await notes.get(id)) === undefined) await notes.insert({ id })
   },
+  async jot(tx: Tx, body: string): Promise<void> {
+    await mutators.ensure(tx, [1])
+    await mutators.file(tx, [body])
+  },
 }
 type Args = Record<'save' | 'edit' | 'quietly' | 'convert' | 'checked', AnyNote> & { file: string[]; ensure: number[] }
-type App = Database<Release, Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string; purge: string }>
+type App = Database<
+  Release,
+  Args & { sign: number; tidy: AnyNote; pluck: object; restyle: string; purge: string; jot: string }
+>
 type Kind = 'peer' | 'guest'
 
 async function scene(kind: Kind, ofRoom: Release) {
@@ -423,6 +430,17 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     for (const id of [1, 2]) await db.draft.notes.update(id, { body: 'edited' }).kept
     await stored.put({ id: 1 })
     expect(await send()).toEqual(['ok', 'ok', 'ok'])
+  })
+
+  story(kind, 'D30 a mutator finds one document, and moves another', first, async ({ open, stored }) => {
+    await stored.put({ id: 0 })
+    const { db, show, send } = await open()
+    db.mutate.jot('line')
+    await show()
+    for (const id of [1, 2]) await db.draft.notes.update(id, { body: 'edited' }).kept
+    await stored.putMany([{ id: 1 }, { id: 2, body: 'of another user' }])
+    expect(await send()).toEqual(['ok', 'ok', 'ABSENT'])
+    expect(bodiesOf(await stored.find())).toEqual([undefined, 'edited', 'of another user', 'line'])
   })
 
   story(kind, 'D30 edits of numbers that stay leave with their mutators', first, async ({ open, stored }) => {

@@ -66,16 +66,16 @@ function inserting(definition: Definition, given: unknown, made: Fields, default
   const document = withoutUndefined(made)
   defaults?.defaults.author?.onWrite(definition.name, given, document)
   warnOfStripped(definition, given, document)
-  return insertedOf(definition, document, defaults)
+  return insertedOf(definition, document, given as Fields, defaults)
 }
 
-/** Like `insertOf`, for a document that has been validated. */
-export function insertedOf(definition: Definition, document: Fields, defaults?: DefaultsIn): Edit {
+/** Like `insertOf`, for what the schema has made of `given`. */
+export function insertedOf(definition: Definition, document: Fields, given = document, defaults?: DefaultsIn): Edit {
   const mayDiffer = defaults?.mayRepeat === true && defaults.defaults.made().length > 0
   const { name, key } = definition
   const decide = (stored: Fields | undefined): Fields => {
     if (stored === undefined) {
-      defaults?.defaults.onInsert?.(name, document[key], true)
+      defaults?.defaults.onInsert?.({ collection: name, id: document[key], document, input: given, key }, true)
       return document
     }
     const message = `"${name}" already has a document with the ${key} ${shown(document[key])}; choose another ${key}, or use put to replace it`
@@ -101,10 +101,14 @@ function* putting(definition: Definition, input: unknown, defaults: DefaultsIn |
 
 /** Like `putOf`, for what the schema has made of `given`. */
 export function replacedOf(definition: Definition, made: Fields, given = made, defaults?: DefaultsIn): Edit {
+  const { name: collection, key } = definition
   // The id is that of the stored document in any case, whether it is an input or not.
-  const isPassed = ([name]: Path): boolean => name !== definition.key
+  const isPassed = ([name]: Path): boolean => name !== key
   const decide = (stored: Fields | undefined): Soon<Fields> => {
-    defaults?.defaults.onInsert?.(definition.name, made[definition.key], stored === undefined)
+    defaults?.defaults.onInsert?.(
+      { collection, id: made[key], document: made, input: given, key },
+      stored === undefined,
+    )
     return carriedOut(checked(definition, { stored, given, made, isPassed }, defaults))
   }
   return { id: idOf(definition, made), kind: 'put', decide, likely: made }

@@ -57,6 +57,17 @@ export interface FilledDefaults extends Write {
 export const idsOf = ({ ids, fields }: FilledDefaults): readonly DrawnId[] =>
   ids ?? fields.map(([path, value]) => ({ path, value }))
 
+/** The document of an insert or a put. */
+export interface Insert {
+  readonly collection: string
+  readonly id: unknown
+  readonly document: Readonly<Record<string, unknown>>
+  /** What the caller has passed. A schema may have a default for the whole document. */
+  readonly input: Readonly<Record<string, unknown>> | undefined
+  /** The name of the field with the id. */
+  readonly key: string
+}
+
 /** One write in a run of a draft (`drafts/format/inheritance.ts`). */
 export interface DraftWrite {
   readonly earlier: FilledDefaults | undefined
@@ -93,7 +104,7 @@ export class TransactionDefaults {
   /** Set for the run of a draft, where it replaces `claim`. */
   beginInDraft: ((write: () => Write) => DraftWrite) | undefined
   /** Called for the document of each insert and put. */
-  onInsert: ((collection: string, id: unknown, wasAbsent: boolean) => void) | undefined
+  onInsert: ((insert: Insert, wasAbsent: boolean) => void) | undefined
   /**
    * Sees each query, write by query and total of a server function (U17). It may throw, or return
    * a later failure in the place of the lookup.

@@ -5,8 +5,12 @@
 import { crc32c } from '../../base/checksum.ts'
 import { encodeText } from '../../base/text.ts'
 import type { DocumentRef } from '../../database/collection-layer.ts'
+import type { Insert } from '../../database/transaction/defaults.ts'
 
-/** The checksums of the documents that a run has inserted or put, in order. */
+/**
+ * The checksums of the documents that a run has inserted or put, in order. Each is followed by its
+ * *mark*, which release 0.6 omits, and takes for a document of another collection.
+ */
 export type Inserted = readonly number[]
 
 export interface Claim {
@@ -18,6 +22,8 @@ export interface Claim {
   readonly count: number
   /** The checksums of those inserted documents. For a long list, only the claimed one's. */
   readonly previewed: Inserted
+  /** The document's mark, and how many of the preview's have its origin, and how many equal it. */
+  readonly marked?: readonly [mark: number, ofOrigin: number, equal: number]
 }
 
 /** Limits the checksums in a claim, because each edit stores and sends them. */
@@ -33,6 +39,25 @@ const seriesOf = (id: unknown): string => `${id}`.replace(/\d/g, '').replace(/(^
 export const checksumOf = ({ collection, id }: DocumentRef): number =>
   (hashOf(collection, collections) * series + hashOf(seriesOf(id), series)) * ids + hashOf(`${typeof id} ${id}`, ids)
 
+/**
+ * A mark describes a document without its id. From the upper bits down, it has the collection, the
+ * origin of the id (the mutator or the schema), and the letters of the texts that were passed. They
+ * come from the document, because a guest who may read that must learn nothing of the input.
+ */
+function markOf({ collection, id, document, input, key }: Insert): number {
+  const isPassed = (name: string): boolean => input?.[name] !== undefined
+  const texts = Object.entries(document).filter(
+    ([name, value]) => typeof value === 'string' && value !== id && isPassed(name),
+  )
+  const letters = `${texts.sort()}`.replace(/\P{L}/gu, '')
+  const group = collections - 1 - hashOf(collection, collections)
+  return (group * series + Number(isPassed(key))) * ids + hashOf(letters, ids)
+}
+
+/** A document counts once, however often the run has put it. */
+export const insertedOf = (inserts: readonly Insert[]): Inserted =>
+  [...new Map(inserts.map(one => [checksumOf(one), markOf(one)]))].flat()
+
 const inGroupOf = (checksum: number, all: Inserted, size: number): Inserted =>
   all.filter(one => Math.floor(one / size) === Math.floor(checksum / size))
 
@@ -43,7 +68,10 @@ export function claimOf(creator: string, document: DocumentRef, ofPreview: Inser
   const checksum = checksumOf(document)
   const all = inCollectionOf(checksum, ofPreview)
   const [at, count] = [all.indexOf(checksum), all.length]
-  return at < 0 ? undefined : { creator, checksum, at, count, previewed: count > previewedMax ? [checksum] : all }
+  if (at < 0) return undefined
+  const mark = ofPreview[ofPreview.indexOf(checksum) + 1]!
+  const marked = [mark, inGroupOf(mark, ofPreview, ids).length, inGroupOf(mark, ofPreview, 1).length] as const
+  return { creator, checksum, at, count, previewed: count > previewedMax ? [checksum] : all, marked }
 }
 
 /** Undefined for anything but a claim. A host gets it from a guest. */
@@ -54,7 +82,27 @@ export function claimIn(argument: unknown): Claim | undefined {
 }
 
 /** Whether this run has inserted another document in the place of the claimed one. */
-export function isDisplaced({ checksum, at, count, previewed }: Claim, ofRun: Inserted = []): boolean {
+export const isDisplaced = (claim: Claim, ofRun: Inserted = []): boolean =>
+  mayBeDisplaced(claim, ofRun) && (ofRun.includes(claim.checksum) || hasSuccessor(claim, ofRun))
+
+/**
+ * For a run that has not inserted the claimed id. New ids are first paired with the other previewed
+ * inserts, so one is left for the claimed document only if the run has no fewer of its kind.
+ */
+function hasSuccessor({ checksum, count, previewed, marked }: Claim, ofRun: Inserted): boolean {
+  if (marked !== undefined && inCollectionOf(marked[0], ofRun).length > 0) {
+    const [mark, ofOrigin, equal] = marked
+    return inGroupOf(mark, ofRun, ids).length >= ofOrigin || inGroupOf(mark, ofRun, 1).length >= equal
+  }
+  const ofSeries = (all: Inserted): number => inGroupOf(checksum, all, ids).length
+  return inCollectionOf(checksum, ofRun).length >= count || ofSeries(ofRun) >= ofSeries(previewed)
+}
+
+/**
+ * A page of release 0.6 refuses an edit on this alone, even one that it has sent. So a host has to
+ * send such an edit back.
+ */
+export function mayBeDisplaced({ checksum, at, count, previewed }: Claim, ofRun: Inserted = []): boolean {
   const now = inCollectionOf(checksum, ofRun)
   // A run that finds today's counter, instead of creating it, inserts nothing new.
   if (now.every(one => previewed.includes(one))) return false

@@ -103,7 +103,9 @@ const withoutCreator = (): Refusal => absent('it has no document: the draft that
 export const withLostId = ({ collection }: DocumentRef): Refusal =>
   absent(`it names an id in "${collection}" that an earlier draft has shown, and has not stored`)
 export const displaced = (): Refusal =>
-  absent('it has no document: the mutator that creates it has taken another id than the one that was shown')
+  absent(
+    'it has no document: the mutator that creates it has taken another id than the one that was shown; pass that mutator a random id, or make this edit in a mutator',
+  )
 export const withdrawal: Refusal = { reason: 'it was withdrawn', cause: undefined, code: 'ABORTED' }
 
 export const isDecided = ({ phase }: Life): boolean => phase.type === 'committed' || phase.type === 'refused'

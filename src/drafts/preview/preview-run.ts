@@ -1,10 +1,10 @@
 /** What the preview of a draft records: its defaults, and the documents that it creates. */
 
 import type { DocumentRef } from '../../database/collection-layer.ts'
-import type { AuthorCheck, TransactionDefaults } from '../../database/transaction/defaults.ts'
+import type { AuthorCheck, Insert, TransactionDefaults } from '../../database/transaction/defaults.ts'
 import { Inheritance } from '../format/inheritance.ts'
 import type { Call } from '../life/call.ts'
-import { checksumOf, isDisplaced } from '../life/claims.ts'
+import { insertedOf, isDisplaced } from '../life/claims.ts'
 import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
 import type { State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
@@ -29,7 +29,7 @@ export class PreviewRun {
   private readonly host: RecordingHost
   private readonly inheritance = new Inheritance()
   private created = new Set<string>()
-  private readonly inserted = new Set<number>()
+  private inserts: Insert[] = []
   private takeDefaults = (): boolean => true
 
   constructor(call: Call, host: RecordingHost) {
@@ -46,10 +46,10 @@ export class PreviewRun {
     this.created = created
     call.attempted = created
     host.onPreview(call)
-    this.inserted.clear()
-    defaults.onInsert = (collection, id, wasAbsent) => {
-      if (wasAbsent) created.add(host.nameOf({ collection, id }))
-      if (isOfApp && !(wasAbsent && host.isTaken({ collection, id }))) this.inserted.add(checksumOf({ collection, id }))
+    this.inserts = []
+    defaults.onInsert = (insert, wasAbsent) => {
+      if (wasAbsent) created.add(host.nameOf(insert))
+      if (isOfApp && !(wasAbsent && host.isTaken(insert))) this.inserts.push(insert)
     }
     defaults.author = host.authorCheckOf(call)
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
@@ -76,7 +76,7 @@ export class PreviewRun {
     // The writes of a part of a run would pass for all of them (D22).
     if (outcome === 'shown' && !this.takeDefaults()) return false
     if (outcome !== 'unknown') this.call.created = outcome === 'shown' ? this.created : null
-    if (outcome === 'shown') this.call.inserted = [...this.inserted]
+    if (outcome === 'shown') this.call.inserted = insertedOf(this.inserts)
     return true
   }
 }

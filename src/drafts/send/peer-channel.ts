@@ -17,13 +17,14 @@ import { lacksData, missingData } from '../../core-ports/missing-data.ts'
 import type { Backend, Uploading } from '../../core-ports/ports.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
+import type { Insert } from '../../database/transaction/defaults.ts'
 import { isOwnConflict } from '../../database/transaction/inner-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../format/built-in.ts'
 import { Inheritance } from '../format/inheritance.ts'
 import { refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
-import { checksumOf, type Inserted, isDisplaced } from '../life/claims.ts'
+import { type Inserted, insertedOf, isDisplaced } from '../life/claims.ts'
 import type { Outcome } from '../life/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
@@ -201,8 +202,9 @@ export class PeerChannel implements DraftChannel {
     const inheritance = this.inheritances.get(draft) ?? new Inheritance()
     this.inheritances.set(draft, inheritance)
     const call = this.callOf(draft)
-    const [inserted, authorCheck] = [new Set<number>(), life.authorCheckOf(call)]
-    tx.defaults.onInsert = call.isOfApp ? (collection, id) => inserted.add(checksumOf({ collection, id })) : undefined
+    const inserts: Insert[] = []
+    const authorCheck = life.authorCheckOf(call)
+    tx.defaults.onInsert = call.isOfApp ? insert => inserts.push(insert) : undefined
     tx.defaults.author = authorCheck
     const takeDefaults = call.defaults.lend(tx.defaults, inheritance)
     // Decoded for each attempt, because a mutator may change what it gets.
@@ -217,7 +219,7 @@ export class PeerChannel implements DraftChannel {
       authorCheck?.assertKnown()
     }
     if (authorCheck !== undefined) await authorCheck.assertMigrated()
-    if (inserted.size > 0) attempt.inserted.set(draft.serial, [...inserted])
+    if (inserts.length > 0) attempt.inserted.set(draft.serial, insertedOf(inserts))
     tx.assertOpen()
     tx.writes.assertNotRefused()
     outbox.assertTurn?.()

@@ -2,8 +2,9 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
+import type { Insert } from '../../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { checksumOf, claimIn, type Inserted, isDisplaced } from '../../drafts/life/claims.ts'
+import { claimIn, type Inserted, insertedOf, mayBeDisplaced } from '../../drafts/life/claims.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
@@ -20,21 +21,22 @@ export function watchInserts(
   documents: HostDocuments | undefined,
   { rights, rightsAfter }: Caller,
 ): () => Promise<Inserted | undefined> {
-  const checksums = new Map<string, number>()
+  const inserts = new Map<string, Insert>()
   const nameOf = (collection: string, id: Uint8Array): string => `${collection.length} ${collection}${keyText(id)}`
-  tx.defaults.onInsert = (collection, id) =>
-    checksums.set(nameOf(collection, encodeId(id, 'id')), checksumOf({ collection, id }))
+  tx.defaults.onInsert = insert => inserts.set(nameOf(insert.collection, encodeId(insert.id, 'id')), insert)
   return async () => {
     const readable = new Set<string>()
-    for (const op of checksums.size === 0 ? [] : tx.writes.ops) {
+    for (const op of inserts.size === 0 ? [] : tx.writes.ops) {
       const owner = isRow(op.key) ? documents?.ownerOf(op.key) : undefined
       if (op.type !== 'put' || owner === undefined || owner.index !== undefined) continue
       const name = nameOf(owner.definition.name, op.key.subarray(prefixBytes))
       const stored = { bytes: op.value, valueFrom: 0, valueTo: op.value.length }
-      if (checksums.has(name) && (rights?.mayRead(op.key, stored) || (await rightsAfter())?.mayRead(op.key, stored)))
+      if (inserts.has(name) && (rights?.mayRead(op.key, stored) || (await rightsAfter())?.mayRead(op.key, stored)))
         readable.add(name)
     }
-    return readable.size === 0 ? undefined : [...checksums].flatMap(([name, one]) => (readable.has(name) ? one : []))
+    return readable.size === 0
+      ? undefined
+      : insertedOf([...inserts].flatMap(([name, one]) => (readable.has(name) ? one : [])))
   }
 }
 
@@ -45,6 +47,6 @@ export function watchInserts(
 export async function assertClaim(request: CallRequest, ledger: WriteLedger): Promise<void> {
   const creator = recordOf(request)?.creator
   const claim = creator === undefined ? undefined : claimIn(recordOf(request))
-  if (claim !== undefined && isDisplaced(claim, await ledger.insertedBy(creator!)))
-    throw new ForGuest(new HarmonyError('TIMEOUT', 'a mutator before this draft has taken another id'))
+  if (claim !== undefined && mayBeDisplaced(claim, await ledger.insertedBy(creator!)))
+    throw new ForGuest(new HarmonyError('TIMEOUT', 'a mutator before this draft may have taken another id'))
 }

@@ -1,6 +1,6 @@
 /** D30: an id that a commit has inserted at another position may be another document's. */
-import { expect, it } from 'vitest'
-import { checksumOf, claimOf, isDisplaced } from '../../../../src/drafts/life/claims.ts'
+import { describe, expect, it } from 'vitest'
+import { checksumOf, claimOf, insertedOf, isDisplaced, mayBeDisplaced } from '../../../../src/drafts/life/claims.ts'
 
 it.each<[(string | number)[], boolean]>([
   [[1, 2, 3, 4], true],
@@ -16,4 +16,43 @@ it.each<[(string | number)[], boolean]>([
   expect(checksums.every(Number.isSafeInteger)).toBe(true)
   expect(isDisplaced(claim, checksums.slice(1))).toBe(isRefused)
   expect(isDisplaced(claim, checksums.slice(2))).toBe(true)
+})
+
+/** An id that begins with `?` comes from the schema. */
+const runOf = (texts: Record<string, string>) =>
+  insertedOf(
+    Object.entries(texts).map(([id, text]) => ({
+      collection: 'items',
+      id,
+      key: 'id',
+      document: { id, text },
+      input: id.startsWith('?') ? { text } : { id, text },
+    })),
+  )
+const days = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`day ${i}`, '']))
+
+describe.each(['with marks', 'without marks'])('a commit %s lacks the claimed id', way => {
+  it.each<[string, string, Record<string, string>, Record<string, string>, boolean, boolean?]>([
+    ['it has found it', 'today', { today: '', '?first': 'Tea' }, { '?second': 'Tea' }, false],
+    ['it has found it last', 'today', { '?first': 'Tea', today: '' }, { '?second': 'Tea' }, false],
+    ['it has found it, and counted on', 'today', { today: '', 'line 1': 'Tea' }, { 'line 2': 'Tea' }, false],
+    ['it has found it among many', 'day 99', days(100), days(99), false, true],
+    ['it has found it, and added lines', 'today', { today: '' }, { '?first': 'Tea' }, false, true],
+    ['it has taken another', 'tea', { tea: 'Tea' }, { 'tea-2': 'Tea' }, true],
+    ['it has taken another with other texts', 'tea', { tea: 'Tea' }, { 'tea-2': 'Copy' }, true],
+    [
+      'it has taken another beside a line',
+      'tea',
+      { tea: 'Tea', '?first': '' },
+      { 'tea-2': 'Tea', '?second': '' },
+      true,
+    ],
+    ['it has counted on beside a found one', 'no 1', { today: '', 'no 1': 'Bill 1' }, { 'no 2': 'Bill 2' }, true],
+    ['it has taken another beside a found one', 'tea', { drinks: '', tea: 'Tea' }, { 'tea-2': 'Tea' }, true, false],
+  ])('%s', (_, id, previewed, committed, withMarks, withoutMarks = withMarks) => {
+    const claim = claimOf('creator', { collection: 'items', id }, runOf(previewed))!
+    const inserted = runOf(committed).filter((_, i) => way === 'with marks' || i % 2 === 0)
+    expect(isDisplaced(claim, inserted)).toBe(way === 'with marks' ? withMarks : withoutMarks)
+    expect(mayBeDisplaced(claim, inserted)).toBe(true)
+  })
 })
