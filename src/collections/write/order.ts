@@ -48,6 +48,9 @@ interface Limits {
 /** Waits at a rate limit. Undefined if too many documents are waiting already. */
 type Pace = (handle: Handle) => Promise<unknown> | undefined
 
+/** Hears of a call that waits for the app's code. `work` settles when that wait ends. */
+type OnAsync = (work: Promise<unknown>, timeoutMs: number) => void
+
 type Written = WrittenDocument<Fields> | WrittenDocument<Fields>[]
 
 const callsAtOnce = 256
@@ -74,6 +77,10 @@ class Call {
   takeLane: ((id: string) => void) | undefined
   /** Only for a write by query: called when all earlier calls are over. */
   onAlone: (() => void) | undefined
+  /** Only for a write by query: as in `WriteOrder.alone`. */
+  onAsync: OnAsync | undefined
+  /** Is told when the call starts to wait for the app's code. */
+  onAwait: ((work: Promise<unknown>) => void) | undefined
   private cancelTimer: (() => void) | undefined
   private readonly onAbort: (() => void) | undefined
 
@@ -137,9 +144,18 @@ export class WriteOrder {
     return call.result
   }
 
-  /** Waits for the earlier calls on a collection. Later ones wait until the result is called. */
-  alone(handle: Handle, definition: Definition, timeoutMs: number, signal: Limits['signal']): Promise<() => void> {
+  /**
+   * Waits for the earlier calls on a collection. Later ones wait until the result is called.
+   * @param onAsync Hears of the earlier calls only.
+   */
+  alone(
+    handle: Handle,
+    definition: Definition,
+    { timeoutMs, signal }: Pick<Limits, 'timeoutMs' | 'signal'>,
+    onAsync: OnAsync,
+  ): Promise<() => void> {
     const call = new Call(handle, { idempotencyKey: undefined, timeoutMs, allowsForSize: false, signal })
+    call.onAsync = onAsync
     return new Promise((resolve, reject) => {
       call.result.catch(reject)
       call.onAlone = () => {
@@ -170,6 +186,8 @@ class Lanes {
   private readonly arriving = new Set<Call>()
   /** The waiting calls, by document id. */
   private readonly lanes = new Map<string, Call[]>()
+  /** The calls that wait for the app's code, each with the end of that wait. */
+  private readonly awaiting = new Map<Call, Promise<unknown>>()
   /** How many lanes wait at a rate limit. */
   private paused = 0
 
@@ -179,7 +197,15 @@ class Lanes {
   }
 
   add(call: Call, edit: Soon<Edit | ManyEdits> | undefined): void {
+    if (call.onAsync !== undefined)
+      for (const [earlier, work] of this.awaiting) call.onAsync(work, earlier.limits.timeoutMs)
+    // A call in a lane is earlier than all arriving ones.
+    call.onAwait = work => {
+      const waiting = this.noteAwaiting(call, work)
+      for (const later of this.arriving) later.onAsync?.(waiting, call.limits.timeoutMs)
+    }
     if (edit instanceof Promise) {
+      this.noteAwaiting(call, edit)
       edit.then(
         made => {
           call.edit = made
@@ -195,6 +221,14 @@ class Lanes {
     }
     call.startTimer()
     this.endIfIdle()
+  }
+
+  private noteAwaiting(call: Call, work: Promise<unknown>): Promise<unknown> {
+    const waiting = Promise.race([work, call.result])
+    const end = () => this.awaiting.get(call) === waiting && this.awaiting.delete(call)
+    this.awaiting.set(call, waiting)
+    waiting.then(end, end)
+    return waiting
   }
 
   private admit(): void {
@@ -343,6 +377,7 @@ async function manyWritten(definition: Definition, call: Call, many: ManyEdits):
   const steps: ManyCall = {
     awaited(work) {
       call.startTimer()
+      call.onAwait?.(work)
       return Promise.race([failure, work])
     },
     send(write) {
@@ -402,6 +437,7 @@ class CallBatch implements Batch {
   awaited<T>(work: Promise<T>, position: number): Promise<{ readonly value: T } | undefined> {
     const call = this.calls[position]!
     call.startTimer()
+    call.onAwait?.(work)
     let cancel = (): void => {}
     return new Promise<{ readonly value: T } | undefined>((resolve, reject) => {
       work.then(value => resolve({ value }), reject)

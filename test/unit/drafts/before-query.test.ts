@@ -78,3 +78,22 @@ it.each([true, false])('an async change may wait for a later draft (atomic: %s)'
   expect(await tasks.updateMany(done, change as never, { atomic })).toEqual({ count: 3 })
   expect(await others.count()).toBe(3)
 })
+
+it.each(['before', 'after'])('an earlier update may wait for a later draft from %s the call', async when => {
+  const { db, connect, tasks } = await opened()
+  connect()
+  let [start, proceed] = [(): void => {}, (): void => {}]
+  const started = new Promise<void>(resolve => (start = resolve))
+  const called = new Promise<void>(resolve => (proceed = resolve))
+  const updating = tasks.update(1, (async (task: object) => {
+    start()
+    await called
+    await db.draft.tasks.put({ id: 4, done: true }).committed
+    return task
+  }) as never)
+  if (when === 'before') await started
+  const many = [tasks.updateMany(done, { done: false }), tasks.deleteMany(done)]
+  proceed()
+  await updating
+  expect(await Promise.all(many)).toEqual([{ count: 4 }, { count: 0 }])
+})

@@ -34,7 +34,7 @@ const keysWanted = batchOpsMax / 2
 const bytesWanted = { peer: 2 * 1024 * 1024, guest: 128 * 1024 } as const
 /** The time that a batch may take beyond the fastest one. A host rations the time for rules. */
 const msWanted = { peer: 2_500, guest: 500 } as const
-/** A change that takes longer for one document may be waiting for a later draft. */
+/** A function that takes longer for one document may be waiting for a later draft. */
 const stalledMs = 1_000
 
 export class QueryCall {
@@ -74,15 +74,20 @@ export class QueryCall {
       admitWrites?.()
       drafts?.admitLater()
     }
+    // The app's code, in this call or an earlier write, may await a draft that this call holds.
+    const admitIfStalled = (work: Promise<unknown>, timeoutMs = options.timeoutMs): void => {
+      if (drafts === undefined) return
+      const afterMs = Math.min(stalledMs, options.timeoutMs / 4, timeoutMs / 4)
+      const cancel = space.core.clock.after(afterMs, () => drafts.admitLater())
+      work.then(cancel, cancel)
+    }
     // An async change may wait for a later write, which would otherwise wait for this call.
     const onAsync = (result: Promise<unknown>): void => {
       admitWrites!()
-      if (drafts === undefined) return
-      const cancel = space.core.clock.after(Math.min(stalledMs, options.timeoutMs / 4), admitLater)
-      result.then(cancel, cancel)
+      admitIfStalled(result)
     }
     try {
-      admitWrites = await space.order.alone(space, definition, options.timeoutMs, signal)
+      admitWrites = await space.order.alone(space, definition, { timeoutMs: options.timeoutMs, signal }, admitIfStalled)
       if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
       const write = reportingAsync(this.write, onAsync)
       // A direct write would time out behind many batches, but a draft can wait.
@@ -105,7 +110,7 @@ export class QueryCall {
     if (!(await endsWithin(clock, leftMs(), waiting)))
       throw new HarmonyError(
         this.space.core.statusSnapshot().cluster.health === 'no-quorum' ? 'NO_QUORUM' : 'TIMEOUT',
-        `${this.write.kind} waits for earlier drafts, which were not committed within timeoutMs; nothing was changed. Retry, or call it in a mutator`,
+        `${this.write.kind} waits for earlier drafts, which were not committed within timeoutMs; nothing was changed. Retry, call it in a mutator to queue it behind them, or in db.transaction to overtake them`,
       )
     await waiting
     if (this.given.atomic !== false && this.given.timeoutMs !== undefined) this.given.timeoutMs = leftMs()
