@@ -59,8 +59,8 @@ export function layerOf<C extends CollectionDefinitions>(
   return {
     declared,
     layoutOf: catalog => rowLayoutOf(catalog, declared),
-    draftedArgument: (collection, write, given, isDrafted) =>
-      draftedArgument(declared.find(({ name }) => name === collection)!, write, given, recent, isDrafted),
+    draftedArgument: (collection, write, given, pending) =>
+      draftedArgument(declared.find(({ name }) => name === collection)!, write, given, recent, pending),
     fields: () => (fields ??= encodeFields(declared)),
     authorCheck: ofAuthor => new AuthorFields(declared, ofAuthor),
     draftDocuments: draftDocuments(recent),

@@ -59,7 +59,7 @@ export interface DraftTarget {
   madeOn(base: Fields, committed?: Fields): Promise<Fields | undefined>
   /** The document after the draft. */
   after(base: Fields | undefined, made: Fields | undefined): Fields | undefined
-  isSame(a: Fields | undefined, b: Fields | undefined): boolean
+  isSame(a: unknown, b: unknown): boolean
 }
 
 /** Returns undefined for a draft that this code cannot run. */
@@ -79,6 +79,12 @@ export interface Previews {
   /** Whether the document with this name may exist only in a preview. */
   mayCreate(name: string): boolean
 }
+
+/**
+ * The changes and documents that the drafts of `db.draft` have for the document of this name.
+ * Undefined if the screen can show no draft in it, not even a mutator.
+ */
+export type PendingChanges = (document: string) => readonly Fields[] | undefined
 
 export interface DraftDocuments {
   /** A unique name for the document. */
@@ -123,15 +129,12 @@ export interface RowLayout {
 export interface CollectionLayer<C> {
   readonly layoutOf: (catalog: Uint8Array) => RowLayout | undefined
   readonly declared: readonly DeclaredCollection[]
-  /**
-   * @param isDrafted Whether the screen may show a draft's change in the document of this name.
-   * @throws VALIDATION, INVALID_KEY
-   */
+  /** @throws VALIDATION, INVALID_KEY */
   draftedArgument(
     collection: string,
     write: DraftedWrite,
     given: readonly unknown[],
-    isDrafted?: (document: string) => boolean,
+    pending?: PendingChanges,
   ): DraftedArgument
   /** Encodes which fields the schemas declare, for a host or another tab. */
   readonly fields: () => Uint8Array

@@ -8,6 +8,8 @@ import { outsideScope } from '../base/async-context.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import { outsideCore } from '../database/callbacks.ts'
+import type { DraftedArgument, Fields, PendingChanges } from '../database/collection-layer.ts'
+import { unpackOperators } from '../database/drafted-operators.ts'
 import { Handle } from '../database/handle.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import type { Cancel } from '../platform.ts'
@@ -46,13 +48,18 @@ export class Drafts extends Handle implements Live<readonly Draft[]> {
     const known = Object.freeze(Object.fromEntries(Object.keys(options.mutators).map(name => [name, caller(name)])))
     // A host runs every draft, so a function here is only a preview.
     this.mutate = elsewhere === undefined ? known : byName(caller, known)
-    const isDrafted = (document: string): boolean =>
-      driver.state.listed.all.some(
+    const pending: PendingChanges = document => {
+      const calls = driver.state.listed.all.filter(
         ({ state, isOfApp, target }) => state !== 'refused' && (isOfApp || target?.name === document),
       )
+      const builtIn = calls
+        .filter(call => !call.isOfApp)
+        .map(call => unpackOperators(call.argument() as DraftedArgument))
+      return calls.length === 0 ? undefined : (builtIn.flatMap(one => one.change ?? one.document ?? []) as Fields[])
+    }
     this.draft = draftCollections(
       collections?.declared.map(({ name }) => name) ?? [],
-      (...given) => collections!.draftedArgument(...given, isDrafted),
+      (...given) => collections!.draftedArgument(...given, pending),
       (mutator, argument) => driver.make(mutator, driver.creators.withLikely(mutator, argument)),
     )
     if (options.former !== undefined) options.former.onChange = () => this.tell()

@@ -76,7 +76,7 @@ const breaches: readonly Breach[] = [
     needs: ['operators', 'offline'],
     file: 'src/collections/drafted/argument.ts',
     edits: [
-      ['import { mapChange,', 'import { applied, mapChange,'],
+      ['import { takenChange,', 'import { applied, takenChange,'],
       [
         '= takenChange(definition, second)',
         '= Object.fromEntries(Object.keys(second).map(one => [one, applied(definition, seen(first), second)[one]]))',

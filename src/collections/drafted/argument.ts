@@ -18,22 +18,23 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { equalBytes } from '../../base/bytes.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
-import type { DraftedArgument, DraftedWrite } from '../../database/collection-layer.ts'
+import type { DraftedArgument, DraftedWrite, PendingChanges } from '../../database/collection-layer.ts'
 import { operandsOf, packOperators } from '../../database/drafted-operators.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { copyOf, encoded, fieldOf, type Path, valueAt, withoutUndefined } from '../format/values.ts'
+import { copyOf, encoded, fieldOf, type Path, withoutUndefined } from '../format/values.ts'
 import type { DeclaredNames } from '../inference/declared-names.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { digestOf } from '../schema/drawn-ids.ts'
 import { isOfType } from '../schema/field-types.ts'
-import { mapChange, takenChange, ValueSet, withoutOperators } from '../schema/operators.ts'
+import { withParsedKeys } from '../schema/map-keys.ts'
+import { takenChange, withoutOperators } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
 import { fillingsOf, outputOf } from './output.ts'
+import { previewedIn } from './previewed.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 import { refusalsOf } from './refusals.ts'
 
@@ -46,7 +47,7 @@ export function draftedArgument(
   write: DraftedWrite,
   [first, second]: readonly unknown[],
   recent: RecentDocuments,
-  isDrafted: (document: string) => boolean = () => true,
+  pending: PendingChanges = () => [],
 ): DraftedArgument {
   const { name, key, version } = definition
   const seen = (id: unknown, source?: 'screen' | 'commit') => sampleOf(recent, name, id, source)
@@ -67,11 +68,14 @@ export function draftedArgument(
   if (typeof second !== 'object' || second === null || isArray(second))
     throw invalid(`update takes an object with the changed fields, not ${shown(second)}`)
   assertNoRow(definition, second)
-  const given = takenChange(definition, second)
+  const taken = takenChange(definition, second)
+  const given = withParsedKeys(definition, taken, () => seen(first))
   const output = outputOf(definition, first, given, () => seen(first))
   const change = { ...given, ...output }
-  const previewed = previewedIn(change, source => seen(first, source)).filter(() =>
-    isDrafted(documentName(name, first)),
+  const previewed = previewedIn(
+    change,
+    source => seen(first, source),
+    () => pending(documentName(name, first)),
   )
   const defaulted = defaultedIn(definition, change)
   const filled = fillingsOf(definition, first, change, () => seen(first))
@@ -149,19 +153,4 @@ function isCertain(issue: StandardSchemaV1.Issue, value: unknown, [step, ...rest
   return value.kind === 'patch'
     ? isCertain(issue, fieldOf(value.operand, step), rest)
     : value.kind === 'arrayUnion' && isOfType(issue)
-}
-
-/** The checksums of the operands of `arrayRemove` that only a pending draft has shown. */
-function previewedIn(change: Fields, read: (source: 'screen' | 'commit') => Fields | undefined): number[] {
-  const digests: number[] = []
-  mapChange(change, (value, place) => {
-    if (!isOperator(value) || value.kind !== 'arrayRemove') return
-    const [shown, committed] = [read('screen'), read('commit')].map(
-      one => one && new ValueSet([valueAt(one, place)].flat()),
-    )
-    // A text or a number has no defaults, so it is stored as it was shown.
-    for (const one of value.operand as unknown[])
-      if (typeof one === 'object' && shown?.has(one) && !committed?.has(one)) digests.push(digestOf(one))
-  })
-  return digests
 }

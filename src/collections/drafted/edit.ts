@@ -2,7 +2,7 @@
 
 import { HarmonyError } from '../../base/errors.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
-import { invalid, isArray } from '../../core-ports/options.ts'
+import { invalid } from '../../core-ports/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
@@ -16,14 +16,15 @@ import type { Update } from '../inference/migrated-write.ts'
 import { missingIn } from '../inference/unknown-fields.ts'
 import { type DefaultsIn, filledIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { digestOf } from '../schema/drawn-ids.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
+import { withParsedKeys } from '../schema/map-keys.ts'
 import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
 import { namesFor, namesOfDraft, tagsAgainst, withoutLeft } from './names.ts'
 import { withFillings } from './output.ts'
+import { doubtBy } from './previewed.ts'
 import { assertNotRefused } from './refusals.ts'
 
 /**
@@ -68,8 +69,10 @@ export function draftedEdit(
       const isOfVariant = (place: Place, field: string): boolean =>
         isDeclared(current, place, field) || namesFor(names, merged(current, fields))(place)?.has(field) === true
       const filledEditOf = (given: Fields, run: Run): Edit => {
-        const filled = withFillings(names?.['filled'], current, given, isOfVariant)
-        const ofCall = filled === given ? [] : filledIn(merged(current, filled), merged(current, given))
+        // Under its unparsed key, a stored entry would look new, and get the call's defaults.
+        const parsed = withParsedKeys(definition, given, () => current)
+        const filled = withFillings(names?.['filled'], current, parsed, isOfVariant)
+        const ofCall = filled === parsed ? [] : filledIn(merged(current, filled), merged(current, parsed))
         return editOf(filled, run, defaults && { ...defaults, ofCall })
       }
       return carriedOut(withNames(definition, { write, fields, names, editOf: filledEditOf }, current))
@@ -137,8 +140,7 @@ interface NamedDraft {
 function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
   const { write, fields, names, editOf } = draft
   const { isBlind, previewed, left, refused, defaulted: _, filled: __, ...recorded } = names ?? {}
-  const digests = isArray(previewed) ? new Set(previewed) : undefined
-  const doubtOf = (operand: unknown) => (digests?.has(digestOf(operand)) ? 'came from a pending draft' : undefined)
+  const doubtOf = doubtBy(previewed, current)
   /** The names follow from the draft alone, and not from a document that may have changed. */
   let isExact = true
   const namesWith = (seen: () => Fields | undefined) =>

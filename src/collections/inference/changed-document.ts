@@ -8,10 +8,11 @@ import { isOperator, type Operator } from '../../core-ports/encoding/operator.ts
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
-import { type DefaultsIn, validatedChange } from '../schema/defaults.ts'
+import { type DefaultsIn, filledIn, validatedChange } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { assertNoPaths } from '../schema/dotted-names.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
+import { withParsedKeys } from '../schema/map-keys.ts'
 import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
 import { drawnIn, hasFallback, isFallbackAt, parsersAt, withStripped } from '../schema/parts.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
@@ -26,12 +27,21 @@ export interface Run {
   readonly defaults?: DefaultsIn | undefined
   /** Adds the fields of the input that only the author of a draft declares (D17). */
   withAuthors?(output: Fields, input: Fields): Fields
-  /**
-   * Says why an operand of `arrayRemove` may differ from the element that the caller meant.
-   * @param isCurrent It parses to itself, and no `migrate` can have changed its element.
-   */
-  doubtOf?(operand: unknown, isCurrent?: boolean): string | undefined
+  /** For the `arrayRemove` at this place. */
+  doubtOf?(place: Place): Doubt
 }
+
+/**
+ * Says why an operand may differ from the element that the caller meant, and what to do about that.
+ * @param isCurrent It parses to itself, and no `migrate` can have changed its element.
+ */
+type Doubt = (operand: unknown, isCurrent?: boolean) => string | undefined
+
+export const ofOlderVersion = (version: string): string =>
+  `is of ${version}; remove it in a mutator that looks it up in the stored list`
+
+/** A long list from a guest must not stall its host. */
+const comparisonsMax = 100_000
 
 /** One place that a change names, at the top or in a patch. */
 interface Named {
@@ -66,15 +76,16 @@ const inputWith = (update: Update, others?: ReadonlyMap<Named, unknown>): Fields
   merged(update.stored, plainChange(update, others))
 
 /**
- * @param change From `takenChange`.
+ * @param taken From `takenChange`.
  * @throws VALIDATION
  */
-export function* changedDocument(definition: Definition, stored: Fields, change: Fields, run: Run): Steps<Fields> {
-  const ofMutator = (operand: unknown, isCurrent = false) =>
+export function* changedDocument(definition: Definition, stored: Fields, taken: Fields, run: Run): Steps<Fields> {
+  const change = withParsedKeys(definition, taken, () => stored)
+  const ofMutator: Doubt = (operand, isCurrent) =>
     !isCurrent && isRecord(operand) && run.defaults?.defaults.author?.isOlder(definition.name)
-      ? 'is of an older version'
+      ? ofOlderVersion('an older version')
       : undefined
-  const { defaults, withAuthors = output => output, doubtOf = ofMutator } = run
+  const { defaults, withAuthors = output => output, doubtOf = () => ofMutator } = run
   const named: Named[] = []
   let plain = operated(definition, stored, change, (place, passed, value) => named.push({ place, passed, value }))
   let made: Fields | undefined
@@ -108,7 +119,11 @@ function* assertNoFallback(definition: Definition, place: Place, input: Fields, 
     const [given, output] = [valueAt(input, outer), valueAt(made, outer)]
     const hasLost = missingIn(isRecord(output) ? output : {}, given).length > 0
     if (hasLost && (yield* isFallbackAt(definition, outer, input, output)))
-      throw refusal(definition, place, `is required, so the schema would replace all of "${outer.join('.')}"`)
+      throw refusal(
+        definition,
+        place,
+        `is required, so the schema would replace all of "${outer.join('.')}"; to reset that object, pass its whole new value`,
+      )
   }
 }
 
@@ -157,7 +172,7 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
   const outputs = update.withAuthors(made, input)
   const normalized = new Map<Named, unknown>()
   const corrected = new Map<Named, unknown>()
-  const reset: Named[] = []
+  const [reset, lacking]: [Named[], Named[]] = [[], []]
   for (const one of named) {
     const { place, passed, value } = one
     const [before, output] = [valueAt(stored, place), valueAt(outputs, place)]
@@ -172,8 +187,14 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
       continue
     }
     if (output === undefined) {
+      const tree = fieldsOf(definition)
+      const isDeclared = tree.schemasAt(place, input).length > 0 || tree.isEntry(place)
+      if (isDeclared && kind === undefined && !tree.strips(place.slice(0, -1), place.at(-1)!, input, 'some')) {
+        lacking.push(one)
+        continue
+      }
       defaults?.defaults.author?.onUndeclared(definition.name, place)
-      throw refusal(definition, place, fieldsOf(definition).schemasAt(place, input).length > 0 ? dropped : undeclared)
+      throw refusal(definition, place, isDeclared ? dropped : undeclared)
     }
     if (isSame(value, output)) continue
     if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
@@ -181,6 +202,7 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
     if (!agree(value, output)) normalized.set(one, output)
     if (kind === 'arrayUnion') corrected.set(one, distinct(stored, one, output as []))
   }
+  if (lacking.length > 0) yield* assertNothingLost(update, made, lacking)
   if (normalized.size > 0) yield* assertStable(update, made, normalized)
   // An element may have become a duplicate only by losing a field of its author.
   if (unions.some(one => corrected.has(one) && !isSame(corrected.get(one), one.value)))
@@ -192,6 +214,28 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
   const allFit = reset.length > 0 && (yield* keeping(reset)).made !== undefined
   for (const one of reset) if (allFit || (yield* keeping([one])).made) one.value = valueAt(stored, one.place)
   return corrected.size + reset.length === 0 ? made : undefined
+}
+
+/**
+ * A step around a field may drop its value, such as an empty text. One around a map may also store
+ * it under another key, if it then leaves that key alone. No more may get lost.
+ */
+function* assertNothingLost(update: Update, made: Fields, lacking: readonly Named[]): Steps<void> {
+  const { definition } = update
+  const input = inputWith(update)
+  const names = [...new Set(lacking.map(({ place }) => place[0]!))]
+  function* differingFor(other: Fields): Steps<string[]> {
+    const output = (yield* probed(definition, other)).made
+    return names.filter(name => output === undefined || !isSame(output[name], made[name]))
+  }
+  const affected = yield* differingFor(inputWith(update, new Map(lacking.map(one => [one, undefined]))))
+  const unstable = yield* differingFor(names.reduce((one, name) => withValueAt(one, [name], made[name]), input))
+  for (const { place } of lacking) {
+    let isLost = affected.includes(place[0]!) && (unstable.includes(place[0]!) || !fieldsOf(definition).isEntry(place))
+    for (let outer = place.slice(0, -1); !isLost && outer.length > 0; outer = outer.slice(0, -1))
+      isLost = yield* isFallbackAt(definition, outer, input, valueAt(made, outer))
+    if (isLost) throw refusal(definition, place, dropped)
+  }
 }
 
 /** An operator mixes inputs with stored outputs, so the schema has to leave its output alone. */
@@ -222,6 +266,7 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
   const present = new ValueSet(before)
   const missed = operands.filter(one => !present.has(one))
   if (missed.length === 0 || before.length === 0) return value
+  const doubtOf = update.doubtOf(place)
   const doubts = missed.map((): string | undefined => undefined)
   const current = new Set<number>()
   const removed = new ValueSet(operands)
@@ -235,6 +280,13 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
   // A field that only the author declares tells elements apart, too.
   const asAuthors = (values: readonly unknown[], outputs: readonly unknown[]) =>
     valueAt(update.withAuthors(documentWith(values, outputs), documentWith(values)), place) as unknown[]
+  /** Whether a stored element has all that the caller has passed. */
+  const mayBeMeant = (operand: unknown, output: unknown): boolean => {
+    const given = filledIn(output, operand).reduce((one, [path]) => withValueAt(one, path, undefined), output)
+    return (
+      missed.length * before.length > comparisonsMax || before.some(one => agree(one, given) || agree(one, operand))
+    )
+  }
   for (const parse of parsersAt(definition, place, 'elements', update.known)) {
     const [outputs, second] = [yield* parse(missed), yield* parse(missed)]
     // A stored element may be older than a default, or have fields of a newer schema.
@@ -245,36 +297,29 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
       if (definition.migrate === undefined && isSame(output, missed[i])) current.add(i)
       const whole = withStripped(output, missed[i])
       // A stripped field may be a renamed or newer one, which tells the elements apart.
-      const parsed = update.doubtOf(missed[i]) === undefined && !present.has(whole) ? meant[i] : whole
+      const parsed = doubtOf(missed[i]) === undefined && !present.has(whole) ? meant[i] : whole
       const isStored = present.has(parsed) || known.has(whole)
       if (isStored && (yield* hasFallback(parse, missed[i], output))) {
-        if (isRecord(output)) doubts[i] ??= 'has a value that the schema replaces'
+        if (isRecord(output)) doubts[i] ??= 'has a value that the schema replaces; pass a stored element'
         continue
       }
       removed.add(parsed)
       sought.add(whole)
-      // Both runs return the same Date if it is a constant. It may differ at each start of the app.
-      const mayVary = ([path, drawn]: readonly [Path, unknown]): boolean =>
-        typeof drawn !== 'object' || drawn !== valueAt(second[i], path) || before.some(one => agree(one, missed[i]))
       if (isStored) found.add(i)
-      else if (drawnIn(missed[i], output, second[i]).some(mayVary))
-        doubts[i] ??= 'lacks a value that the schema generates'
+      else if (drawnIn(missed[i], output, second[i]).length > 0 && mayBeMeant(missed[i], output))
+        doubts[i] ??= 'lacks a value that the schema generates; pass a stored element'
     }
     const matched = before.filter((_, i) => sought.has(elements[i]))
     for (const element of matched) removed.add(element)
-    if (missed.some(one => update.doubtOf(one) !== undefined)) continue
+    if (missed.some(one => doubtOf(one) !== undefined)) continue
     // The run of a mutator stops if either side of the comparison has lost such a field.
     const compared = [...matched, ...missed]
     const made = documentWith(compared, [...elements.filter(one => sought.has(one)), ...outputs])
     defaults?.defaults.author?.onWrite(definition.name, documentWith(compared), made, stored)
   }
   const doubt = missed
-    .map((one, i) => update.doubtOf(one, current.has(i)) ?? doubts[i])
+    .map((one, i) => doubtOf(one, current.has(i)) ?? doubts[i])
     .find((one, i) => one !== undefined && !found.has(i))
   if (doubt === undefined) return before.filter(one => !removed.has(one))
-  throw refusal(
-    definition,
-    place,
-    `arrayRemove() finds no such element, and its operand ${doubt}; pass a stored element`,
-  )
+  throw refusal(definition, place, `arrayRemove() finds no such element, and its operand ${doubt}`)
 }

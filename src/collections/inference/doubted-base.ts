@@ -11,7 +11,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { declaredNames, namesIn } from './declared-names.ts'
-import { matches, Probes, type Sample, touches } from './probes.ts'
+import { matches, Probes, remedy, type Sample, touches } from './probes.ts'
 
 /** What earlier drafts have written into a base: names, or `true` for any. A guest sends these. */
 export interface Doubts {
@@ -63,7 +63,7 @@ interface Outcome {
 export async function assertConfirmed(outcome: Outcome, derived: readonly Place[], doubts: Doubts): Promise<void> {
   const name = await unconfirmedAmong(outcome, derived, doubts.refused)
   if (name !== undefined)
-    throw outcome.probes.refusal(`depends on "${name}", which a refused draft may have set; make it again`)
+    throw outcome.probes.refusal(`depends on "${name}", which a refused draft may have set; ${remedy}`)
   if ((await unconfirmedAmong(outcome, derived, doubts.undecided)) !== undefined)
     throw new HarmonyError('VERSION_MISMATCH', 'the base of this draft depends on the outcome of an earlier one')
 }

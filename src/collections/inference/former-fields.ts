@@ -14,7 +14,7 @@ import { carriedOut, probed } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { distinct, type Former, formerDocument, type Stripped } from './former-document.ts'
 import { mentionOf } from './mentions.ts'
-import { common, differences, drawn, matches, type Sample, standIn, touches, varied } from './probes.ts'
+import { common, differences, drawn, matches, remedy, type Sample, standIn, touches, varied } from './probes.ts'
 
 /** @throws VALIDATION */
 export async function assertConverted(all: readonly Stripped[]): Promise<void> {
@@ -26,7 +26,7 @@ export async function assertConverted(all: readonly Stripped[]): Promise<void> {
     for (const path of paths)
       if (!(made ? await isKept(former, made, path) : mentionOf(probes.source, path) === 'discarded'))
         throw probes.refusal(
-          `writes the former field "${path.join('.')}"; make it again, or let its mutator convert the argument`,
+          `writes the former field "${path.join('.')}"; ${remedy}. If the field is no longer needed, discard it in migrate`,
         )
   }
 }

@@ -22,10 +22,10 @@ import {
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, placeOf } from '../schema/field-tree.ts'
-import { applied, mapChange } from '../schema/operators.ts'
+import { applied, mapChange, ValueSet } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { changedDocument } from './changed-document.ts'
+import { changedDocument, ofOlderVersion, type Run } from './changed-document.ts'
 import { declaredNames, type NamesAt, namesIn, objectsAt, withFieldsOf } from './declared-names.ts'
 import { assertConfirmed, type Doubts, hasTagsOf } from './doubted-base.ts'
 import { assertConverted } from './former-fields.ts'
@@ -37,6 +37,7 @@ import {
   mapLeaves,
   matches,
   Probes,
+  remedy,
   type Sample,
   shifted,
   touches,
@@ -144,9 +145,15 @@ async function withValues(probes: Probes, old: OldWrite, current: Fields): Promi
     onlyAbsent: true,
   }
   const whole = mapChange(fields, (value, place) => withFieldsOf(value, valueAt(current, place), schemas, place))
-  // The texts and numbers of the base were seen to stay as they are.
-  const doubtOf = (operand: unknown, isCurrent = false) =>
-    !isCurrent && (typeof operand === 'object' || base === undefined) ? `is of version ${old.from}` : undefined
+  const doubtOf: Run['doubtOf'] = place => {
+    // The elements of the base were seen to stay as they are, so none is the operand in a new form.
+    const known = new ValueSet([valueAt(base, place)].flat())
+    const mayHaveIt = ![valueAt(current, place)].flat().every(one => known.has(one))
+    return (operand, isCurrent) =>
+      mayHaveIt && !isCurrent && (typeof operand === 'object' || base === undefined)
+        ? ofOlderVersion(`version ${old.from}`)
+        : undefined
+  }
   const run = async (change: Fields) =>
     carriedOut(changedDocument(definition, current, change, { doubtOf, defaults: old.defaults }))
   // The operators may need the other fields of the change, such as a new tag.
@@ -183,10 +190,6 @@ function definedIn(fields: Fields): Fields {
 /** A put replaces what others have written, and an update without a base cannot know of it. */
 const isGuarded = ({ old, before }: Merging): boolean => old.write === 'update' && before !== undefined
 
-/** Whether the last step is a key of a map. */
-const isEntry = ({ definition }: Probes, place: Place): boolean =>
-  fieldsOf(definition).generalized(place).at(-1) !== place.at(-1)
-
 /** Whether the author's field is a list or a map. */
 const hasEntries = ({ change, old }: Merging, name: string): boolean =>
   [change[name], fieldOf(old.base, name)].some(one => isArray(one) || isRecord(one))
@@ -196,7 +199,7 @@ const hasEntries = ({ change, old }: Merging, name: string): boolean =>
  * @throws VALIDATION
  */
 function assertKeyKnown({ probes, current, before, after }: Merging, derived: readonly Place[]): void {
-  const keys = derived.filter(place => isEntry(probes, place))
+  const keys = derived.filter(place => fieldsOf(probes.definition).isEntry(place))
   const isStored = ({ steady }: Sample): boolean =>
     keys.every(
       place => valueAt(steady, place) === undefined || matches(valueAt(steady, place), valueAt(current, place)),
@@ -381,7 +384,7 @@ async function merge(merging: Merging, routes: readonly Route[]): Promise<Fields
       document = withPlace(document, place, value)
       // An entry that was removed from a map has no place in the result.
       const parent = place.slice(0, -1)
-      const putsMap = old.write === 'put' && hasEntries(merging, name) && isEntry(probes, place)
+      const putsMap = old.write === 'put' && hasEntries(merging, name) && fieldsOf(probes.definition).isEntry(place)
       if (parent.length === 0 || !(putsMap || isRecord(change[name]))) continue
       for (const entry of Object.keys(valueAt(current, parent) ?? {})) {
         const isKept = own(parent)?.has(entry) && old.author([name])?.has(entry) === false
@@ -428,7 +431,7 @@ async function assertUncontested(merging: Merging, before: Sample, routes: reado
   // No probe can name the entries that another writer has added to a map.
   const maps = routes.flatMap(route => (hasEntries(merging, route.name) ? route.derived : []))
   const entries = differences(after.steady, current).filter(
-    place => isEntry(probes, place) && touches(maps, [place[0]!]),
+    place => fieldsOf(probes.definition).isEntry(place) && touches(maps, [place[0]!]),
   )
   let contested = [...changed, ...derived, ...entries].filter(place => !touches(copies, place))
   for (const sample of [before, after]) {
@@ -440,7 +443,7 @@ async function assertUncontested(merging: Merging, before: Sample, routes: reado
 }
 
 const changedSince = (probes: Probes, place: Place) =>
-  probes.refusal(`"${place.join('.')}" was changed by another write since; make it again`)
+  probes.refusal(`"${place.join('.')}" was changed by another write since; ${remedy}`)
 
 /** What a migration of this input would have stored at any time. */
 async function asStored(probes: Probes, { input, results }: Sample): Promise<Fields> {

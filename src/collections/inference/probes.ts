@@ -18,6 +18,9 @@ const repeats = 12
 const runsMax = 2000
 const literalsMax = 24
 
+/** The advice for a draft of `db.draft` whose migrated effect is unknown. */
+export const remedy = 'make it again, or let the app make such changes in a mutator that converts its argument'
+
 export interface Sample {
   readonly input: Fields
   readonly results: readonly Fields[]

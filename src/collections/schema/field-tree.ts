@@ -261,6 +261,11 @@ class FieldTree {
     )
   }
 
+  /** Whether the last step is a key of a map. */
+  isEntry(place: Place): boolean {
+    return this.generalized(place).at(-1) !== place.at(-1)
+  }
+
   /** The place of the entry of a map that this place is, or lies in. */
   entryOf(place: Place): Place | undefined {
     const at = this.generalized(place).findIndex((step, i) => step !== place[i])

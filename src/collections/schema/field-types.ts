@@ -32,6 +32,8 @@ export interface Shape {
   readonly rest?: unknown
   /** If `rest` holds only for some keys of a map, the schema of those. Others have any value. */
   readonly pattern?: unknown
+  /** The schema of a map's keys, if that may change them. */
+  readonly keys?: unknown
   /** What an object does with other names. Undefined if it refuses or merely passes them. */
   readonly others?: 'takes' | 'strips' | undefined
 }
@@ -52,8 +54,8 @@ const named = new Map<string, Shape[]>([
 const byName = (name: unknown): Shape[] => named.get(`${name}`.toLowerCase()) ?? [anything]
 const byValues = (values: unknown): Shape[] =>
   Object.values(values as Fields).flatMap(literal => (typeOf(literal) ? { type: typeOf(literal)!, literal } : []))
-const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown): Shape[] => [
-  { type: 'object', fields: fields as Fields, others, rest },
+const objectOf = (fields: unknown, others: Shape['others'], rest?: unknown, keys?: unknown): Shape[] => [
+  { type: 'object', fields: fields as Fields, others, rest, keys },
 ]
 
 /** The input of a pipe has the fields of its first step that declares any. */
@@ -84,10 +86,11 @@ const ofZod: Reader = (schema, isInput, inner) => {
   }
   if (Array.isArray(options)) return inner(...options)
   if (out !== undefined) return isInput ? piped(inner(own['in']), inner(out)) : inner(out)
-  if (name === 'record' && own['mode'] === 'loose')
-    return [{ type: 'object', fields: {}, others: 'takes', rest: own['valueType'], pattern: own['keyType'] }]
   if (!isInput && name === 'set') return [{ type: 'list', rest: own['valueType'] }]
-  if (name === 'record') return objectOf({}, 'takes', own['valueType'])
+  if (name === 'record') {
+    const [map] = objectOf({}, 'takes', own['valueType'], own['keyType'])
+    return [own['mode'] === 'loose' ? { ...map!, pattern: own['keyType'] } : map!]
+  }
   if (isInput && name === 'lazy') return inner((own['getter'] as () => unknown)())
   if (isInput && name === 'intersection') return inner(own['left'], own['right'])
   return innerType === undefined || name === 'success' ? byName(name) : inner(innerType)
@@ -103,7 +106,7 @@ const ofValibot: Reader = (schema, isInput, inner) => {
   if (type === 'union' || type === 'variant' || (isInput && type === 'intersect')) return inner(...(options as []))
   if (item !== undefined) return [{ type: 'list', rest: item }]
   if (!isInput && type === 'set') return [{ type: 'list', rest: value }]
-  if (type === 'record') return objectOf({}, 'takes', value)
+  if (type === 'record') return objectOf({}, 'takes', value, schema['key'])
   // A getter with a parameter chooses its schema by the input.
   if (isInput && typeof getter === 'function' && getter.length === 0) return inner(getter())
   return wrapped === undefined ? byName(type) : inner(wrapped)

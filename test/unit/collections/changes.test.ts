@@ -156,18 +156,22 @@ describe.each(Object.entries(validators))('with %s', (_, { block: schema, figure
       await expect(update(schema, block, { options: arrayRemove({ text: 'x' }) })).rejects.toThrow('no such element')
     })
 
-    it('removes nothing, except over a migration', async () => {
-      const result = update(schema, block, {
+    it('removes nothing if no element can be meant', async () => {
+      const change = {
         shares: arrayRemove({ user: 'eve' }),
-        options: arrayRemove({ id: 'q', text: 'q' }),
-      })
-      if (update === migrated) await expect(result).rejects.toThrow('is of version 1')
-      else expect(await result).toEqual(block)
+        options: arrayRemove({ id: 'q', text: 'q' }, { text: 'q' }),
+      }
+      expect(await update(schema, block, change)).toEqual(block)
     })
 
     it('replaces an object by the schema of the stored variant', async () => {
       expect(await update(figure(true), dot, { look: { size: 2 } })).toEqual({ ...dot, look: { size: 2 } })
     })
+  })
+
+  it('arrayRemove is refused over a migration if an element is not from its base', async () => {
+    const argument = { ...drafted(schema, { shares: arrayRemove({ user: 'eve' }) }), base: { ...block, shares: [ada] } }
+    await expect(run(schema, argument, block, 2)).rejects.toThrow('is of version 1')
   })
 
   it('D10 a draft fixes the id of an element in a list with a minimum', async () => {
@@ -236,6 +240,70 @@ describe.each(Object.entries({ direct, asDraft }))('%s', (_, update) => {
   })
 })
 
+describe.each(Object.entries({ direct, asDraft, migrated }))('%s', (_, update) => {
+  const zodEntry = z.object({ role: z.string(), visits: z.number().default(0) })
+  const vEntry = v.object({ role: v.string(), visits: v.optional(v.number(), 0) })
+  const maps = {
+    zod: z.object({ id: z.string(), map: z.record(z.string().toLowerCase(), zodEntry) }),
+    'zod with a transform': z.object({
+      id: z.string(),
+      map: z.record(
+        z.string().transform(key => key.toLowerCase()),
+        zodEntry,
+      ),
+    }),
+    valibot: v.object({ id: v.string(), map: v.record(v.pipe(v.string(), v.toLowerCase()), vEntry) }),
+  }
+  const bob = { role: 'reader', visits: 5 }
+
+  describe.each(Object.entries(maps))('a patch parses the keys of a map, with %s', (_, schema) => {
+    it.each<[string, Row, Row]>([
+      ['adds', { Eve: { role: 'new' } }, { bob, eve: { role: 'new', visits: 0 } }],
+      ['replaces', { Bob: { role: 'new' } }, { bob: { role: 'new', visits: 0 } }],
+      ['patches', { Bob: patch({ role: 'new' }) }, { bob: { role: 'new', visits: 5 } }],
+      ['counts', { Bob: patch({ visits: increment(1) }) }, { bob: { ...bob, visits: 6 } }],
+      ['removes', { Bob: undefined }, {}],
+    ])('%s', async (_, entries, map) => {
+      expect(await update(schema, { id: 'a', map: { bob } }, { map: patch(entries) })).toEqual({ id: 'a', map })
+    })
+  })
+
+  it('refuses two operators for one entry', async () => {
+    const visit = patch({ visits: increment(1) })
+    const twice = update(maps.zod, { id: 'a', map: { bob } }, { map: patch({ Bob: visit, BOB: visit }) })
+    await expect(twice).rejects.toMatchObject({ code: 'VALIDATION' })
+  })
+})
+
+describe.each(Object.entries({ direct, asDraft }))('%s', (_, update) => {
+  const texts = z.record(z.string().toLowerCase(), z.string())
+
+  it('removes an entry whose key is older than the schema, and not its parsed twin', async () => {
+    const stored = { id: 'a', map: { Bob: 'old', bob: 'new' } }
+    const result = await update(z.object({ id: z.string(), map: texts }), stored, { map: patch({ Bob: undefined }) })
+    expect(result).toEqual({ id: 'a', map: { bob: 'new' } })
+  })
+
+  const anyMap = z.record(z.string(), z.string())
+  const trimmed = (map: object) => Object.fromEntries(Object.entries(map).map(([key, text]) => [key.trim(), text]))
+
+  it.each([z.preprocess(trimmed, anyMap), anyMap.overwrite(trimmed)])(
+    'sets entries that a step renames (%#)',
+    async map => {
+      const [schema, stored] = [z.object({ id: z.string(), map }), { id: 'a', map: { a: '1', b: '2' } }]
+      const result = await update(schema, stored, { map: patch({ ' b': '3', ' c': '4' }) })
+      expect(result).toEqual({ id: 'a', map: { a: '1', b: '3', c: '4' } })
+    },
+  )
+
+  it('clears an entry whose value the schema drops, but not by a fallback', async () => {
+    const filled = texts.overwrite(map => Object.fromEntries(Object.entries(map).filter(([, text]) => text !== '')))
+    const [schema, stored] = [z.object({ id: z.string(), map: filled.catch({}) }), { id: 'a', map: { a: '1', b: '2' } }]
+    expect(await update(schema, stored, { map: patch({ a: '', c: '' }) })).toEqual({ id: 'a', map: { b: '2' } })
+    await expect(update(schema, stored, { map: patch({ a: 1 }) })).rejects.toMatchObject({ code: 'VALIDATION' })
+  })
+})
+
 it.each([{ tags: [] }, { body: patch({ text: 'new' }) }])('K21 fails if a later step undoes %j', change => {
   const defaults = new TransactionDefaults()
   const onWrite = (_name: string, _given: unknown, document: unknown) => void Object.assign(document as Row, block)
@@ -291,6 +359,42 @@ it('arrayRemove is refused if a pending draft has shown its element otherwise th
   connect()
   await removals[1]
   await expect(removals[2]).rejects.toThrow('came from a pending draft')
+})
+
+it.each(['a draft', 'a mutator'])('an element that %s has shown is removed twice', async adder => {
+  const collections = rowsWith(z.looseObject({ id: z.string() }))
+  const start = await offlineDevice(collections, {
+    add: (tx, _: null) => tx.collections.rows.update('a', { list: arrayUnion({ at: 1 }) }),
+  })
+  const { db, connect, core } = await start()
+  const other = createDatabase(core, undefined, { collections: collectionLayer(collections) })
+  await db.collections.rows.put({ id: 'a', list: [{ at: 0 }] })
+  const live = db.collections.rows.liveOne('a')
+  await live.ready
+  if (adder === 'a mutator') db.mutate.add(null)
+  else db.draft.rows.update('a', { list: arrayUnion({ at: 1 }) })
+  await shownBy(live, row => (row!['list'] as []).length > 1)
+  const removals = [1, 2].map(() => db.draft.rows.update('a', { list: arrayRemove({ at: 1 }) }).committed)
+  await other.collections.rows.update('a', { list: arrayUnion({ at: 2 }) })
+  connect()
+  await Promise.all(removals)
+  expect(await db.collections.rows.get('a')).toEqual({ id: 'a', list: [{ at: 0 }, { at: 2 }] })
+})
+
+it('a draft removes a shown element that a mutator has just removed', async () => {
+  const start = await offlineDevice(rowsWith(z.looseObject({ id: z.string() })), {
+    set: (tx, list: object[]) => tx.collections.rows.update('a', { list }),
+  })
+  const { db, connect } = await start()
+  await db.collections.rows.put({ id: 'a', list: [] })
+  const live = db.collections.rows.liveOne('a')
+  await live.ready
+  db.mutate.set([{ at: 0 }, { at: 1 }])
+  await shownBy(live, row => (row!['list'] as []).length > 1)
+  db.mutate.set([{ at: 0 }])
+  const { committed } = db.draft.rows.update('a', { list: arrayRemove({ at: 1 }) })
+  connect()
+  await expect(committed).resolves.toBeDefined()
 })
 
 it('a draft removes what another user has added and removed, and a drafted text twice', async () => {
@@ -383,7 +487,14 @@ describe.each(Object.entries({ direct, asDraft }))('with a schema that replaces 
     [home.nullable().catch(null), { zip: 'long' }],
     [home.optional().catch(undefined), { zip: undefined }],
     [home.catch({} as never), { zip: undefined }],
-    [z.record(z.string().toLowerCase(), z.string()), { Floor: '2' }],
+    [home.catch({} as never), { zip: 'long' }],
+    [
+      z.record(
+        z.string().transform(key => `#${key}`),
+        z.string(),
+      ),
+      { floor: '2' },
+    ],
     [z.union([byMail, byPhone]), { zip: '34' }],
   ])('a patch whose value is dropped, or that ends in a fallback, is refused (%#)', async (field, fields) => {
     const [schema, row] = [z.object({ id: z.string(), field }), { id: 'a', field: { street: 'a', zip: '12' } }]

@@ -90,6 +90,15 @@ function operated(shape: Shape, stored: unknown, operator: Operator, run: Changi
   return united
 }
 
+/** Whether a stored element has the parsed form of all that the caller has passed. */
+function has(stored: unknown, parsed: unknown, passed: unknown): boolean {
+  if (stored === undefined || parsed === undefined || passed === undefined) return true
+  if (Array.isArray(stored) && Array.isArray(parsed))
+    return stored.length === parsed.length && stored.every((one, at) => has(one, parsed[at], (passed as [])[at]))
+  if (!isFields(stored) || !isFields(parsed)) return isEqual(stored, parsed)
+  return Object.keys(parsed).every(name => has(stored[name], parsed[name], (passed as Fields)[name]))
+}
+
 function matchesOf(shape: Shape, list: readonly unknown[], element: unknown, run: Changing): readonly unknown[] {
   const parsed = attempt(() => parse(shape, element, run))
   for (const sought of [element, parsed]) {
@@ -97,7 +106,7 @@ function matchesOf(shape: Shape, list: readonly unknown[], element: unknown, run
     if (found.length > 0) return found
   }
   if (parsed instanceof Refusal) run.doubt('an element to remove is invalid')
-  if (list.length > 0 && contains(parsed, part => part instanceof Unknown))
+  if (contains(parsed, part => part instanceof Unknown) && list.some(one => has(one, parsed, element)))
     refuse('an element to remove lacks a generated default')
   run.onAbsent(element)
   return []

@@ -1,0 +1,52 @@
+/**
+ * The commit of a draft may store an element otherwise than its preview has shown it, as when a
+ * host draws another time. An `arrayRemove` of the shown element would then silently leave it.
+ *
+ * So the call records the checksums of such operands. It adds that of the shown list without the
+ * operands: a run that finds this list knows that the element is gone.
+ */
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { isArray } from '../../core-ports/options.ts'
+import type { PendingChanges } from '../../database/collection-layer.ts'
+import { operandsOf } from '../../database/drafted-operators.ts'
+import type { Fields } from '../format/layout.ts'
+import { valueAt } from '../format/values.ts'
+import type { Run } from '../inference/changed-document.ts'
+import { digestOf } from '../schema/drawn-ids.ts'
+import { mapChange, ValueSet } from '../schema/operators.ts'
+
+/** @param pending As `PendingChanges`, for the document of this change. */
+export function previewedIn(
+  change: Fields,
+  read: (source: 'screen' | 'commit') => Fields | undefined,
+  pending: () => ReturnType<PendingChanges>,
+): number[] {
+  const digests: number[] = []
+  mapChange(change, (value, place) => {
+    if (!isOperator(value) || value.kind !== 'arrayRemove') return
+    const listIn = (fields: Fields | undefined): unknown[] => [valueAt(fields, place) ?? []].flat()
+    const [operands, list] = [value.operand as unknown[], listIn(read('screen'))]
+    const [shown, committed] = [new ValueSet(list), new ValueSet(listIn(read('commit')))]
+    // A text or a number has no defaults, so it is stored as it was shown.
+    const uncommitted = operands.filter(one => typeof one === 'object' && shown.has(one) && !committed.has(one))
+    const earlier = uncommitted.length === 0 ? undefined : pending()
+    if (earlier === undefined) return
+    // An earlier draft that has this very element stores it as it is, or has removed it.
+    const named = new ValueSet(earlier.flatMap(fields => listIn(operandsOf(fields))))
+    const [doubted, removed] = [uncommitted.filter(one => !named.has(one)), new ValueSet(operands)]
+    if (doubted.length > 0) digests.push(...doubted.map(digestOf), digestOf(list.filter(one => !removed.has(one))))
+  })
+  return digests
+}
+
+/** @param previewed From `previewedIn`. A guest may send anything. */
+export function doubtBy(previewed: unknown, stored: Fields): NonNullable<Run['doubtOf']> {
+  const digests = new Set(isArray(previewed) ? previewed : [])
+  return place => {
+    const mayHaveIt = digests.size > 0 && !digests.has(digestOf(valueAt(stored, place)))
+    return operand => (mayHaveIt && digests.has(digestOf(operand)) ? doubt : undefined)
+  }
+}
+
+const doubt =
+  'came from a pending draft, which may have stored it otherwise; pass that draft the whole element, with its ids and times'
