@@ -28,7 +28,9 @@ export interface KeptBase {
   readonly made?: Fields | undefined
   /** The fields that it has from drafts that were refused since. True: any. */
   readonly refused?: readonly string[] | true | undefined
-  /** Whether `document` is known to have no write of a pending mutator. */
+  /** The fields of `document` that pending mutators have changed. Undefined: any. */
+  readonly mutated?: readonly string[] | undefined
+  /** Whether `mutated` is empty. Release 0.6 knows only this. */
   readonly isUnmutated?: boolean | undefined
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]

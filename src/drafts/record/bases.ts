@@ -20,7 +20,7 @@ import type { Machine } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
 import { Passes } from './passes.ts'
-import { basesIn, type PreviewedBase } from './previewed-bases.ts'
+import { basesIn, changedFields, type PreviewedBase, united } from './previewed-bases.ts'
 
 /** A member whose replica is not whole reads from its host, which may be away. */
 const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
@@ -60,20 +60,31 @@ function basesOf(run: Run): (Fields | undefined)[] {
   })
 }
 
-/** A base that is not stored follows from the last one that is. */
-const isUnmutatedAt = (run: Run, at: number): boolean | undefined =>
-  run.slice(0, at + 1).findLast(({ defaults }) => defaults.base.document !== undefined)?.defaults.base.isUnmutated
+const mutatedIn = (base: KeptBase | undefined): KeptBase['mutated'] => (base?.isUnmutated ? [] : base?.mutated)
 
-/** Adds the fields that these drafts may write into the document of a later one. True: any. */
-function writtenBy(earlier: readonly Call[], { target }: Call, known?: KeptBase['refused']): KeptBase['refused'] {
-  if (known === true || target?.write !== 'update') return known
-  const names = new Set(known)
-  for (const one of earlier) {
-    if (!one.isOfApp && one.target?.name !== target.name) continue
-    if (one.target?.write !== 'update') return true
-    for (const name of Object.keys((one.args as DraftedArgument).change ?? {})) names.add(name)
-  }
-  return names.size > (known?.length ?? 0) ? [...names] : known
+/** A base that is not stored follows from the last one that is. */
+const mutatedAt = (run: Run, at: number): KeptBase['mutated'] =>
+  mutatedIn(run.slice(0, at + 1).findLast(({ defaults }) => defaults.base.document !== undefined)?.defaults.base)
+
+/** Undefined stands for all fields. */
+const covers = (known: KeptBase['mutated'], fields: KeptBase['mutated']): boolean =>
+  united(known, fields)?.length === known?.length
+
+const keptAs = (document: Fields | undefined, mutated: KeptBase['mutated']): KeptBase => ({
+  document,
+  mutated: mutated?.length ? mutated : undefined,
+  isUnmutated: mutated?.length === 0,
+})
+
+/** The fields that a draft may write into its document. Undefined: any. */
+const namedBy = ({ target, args }: Call): string[] | undefined =>
+  target?.write === 'update' ? Object.keys((args as DraftedArgument).change ?? {}) : undefined
+
+/** The fields that these drafts may write into the document of a later update. True: any. */
+function writtenBy(earlier: readonly Call[], { target }: Call): KeptBase['refused'] {
+  if (target?.write !== 'update') return undefined
+  const names = united(...earlier.filter(one => one.isOfApp || one.target?.name === target.name).map(namedBy))
+  return names?.length === 0 ? undefined : (names ?? true)
 }
 
 export class Bases {
@@ -175,17 +186,26 @@ export class Bases {
     const drafts = refused.target === undefined ? undecided : documents.get(refused.target.name)?.drafts
     /** For each run, the base from which the next ones follow. */
     const origins = new Map<string | undefined, KeptBase>()
+    const changed = refused.isOfApp ? undefined : this.changedBy(refused)
     return [...(drafts?.added ?? [])].flatMap(call => {
       if (call.defaults.base.document !== undefined) origins.set(call.edit?.document, call.defaults.base)
-      const isApart = refused.isOfApp && call.edit !== undefined && origins.get(call.edit.document)?.isUnmutated
-      return serialOf(call) > serialOf(refused) && !isApart ? this.doubtIn(call, refused) : []
+      const fields = refused.isOfApp ? call.edit && mutatedIn(origins.get(call.edit.document)) : changed
+      return serialOf(call) > serialOf(refused) ? this.doubtIn(call, fields) : []
     })
   }
 
-  private doubtIn(call: Call, undone: Call): Promise<void>[] {
-    const known = call.defaults.base.refused
-    const refused = writtenBy([undone], call, known)
-    return refused === known ? [] : [this.store(call, { refused })]
+  /** A form that saves all its fields changes only some of them. Undefined: any. */
+  private changedBy(call: Call): readonly string[] | undefined {
+    // A field that equals a doubted base may differ from the stored one.
+    const base = call.defaults.base.refused === undefined ? this.baseOf(call) : undefined
+    return (base && changedFields(call.edit!, base, after(call, base))) ?? namedBy(call)
+  }
+
+  /** @param fields Undefined: any. */
+  private doubtIn(call: Call, fields: readonly string[] | undefined): Promise<void>[] {
+    const known = call.defaults.base.refused ?? []
+    if (known === true || !hasBase(call.mutator)) return []
+    return covers(known, fields) ? [] : [this.store(call, { refused: united(known, fields) ?? true })]
   }
 
   private baseOf(call: Call): Fields | undefined {
@@ -201,13 +221,13 @@ export class Bases {
   private passOnFrom(call: Call, run: Run): Promise<void> | undefined {
     const at = run.indexOf(call)
     const bases = basesOf(run.slice(0, at + 1))
-    for (const [i, base] of bases.entries()) if (isOld(run[i]!)) run[i]!.lastBase = base
+    for (const [i, base] of bases.entries()) run[i]!.lastBase = base
     const result = at < 0 ? undefined : after(call, bases[at])
     if (result === undefined) return undefined
     const next = run[at + 1]
     if (next === undefined) call.edit!.remember(result)
     if (next === undefined || next.defaults.base.document !== undefined) return undefined
-    return this.store(next, { document: result, isUnmutated: isUnmutatedAt(run, at) })
+    return this.store(next, keptAs(result, mutatedAt(run, at)))
   }
 
   /** For a draft that is withdrawn. The bases of its successors lose its change. */
@@ -223,11 +243,11 @@ export class Bases {
       const next = run[i]!
       // Another write lies between the two, so the change cannot be taken out of the other bases.
       if (!edit.isSame(bases[i], after(run[i - 1]!, bases[i - 1]))) {
-        saving.push(...run.slice(i).flatMap(one => this.doubtIn(one, call)))
+        saving.push(...run.slice(i).flatMap(one => this.doubtIn(one, namedBy(call))))
         break
       }
       if (i === at + 1 || next.defaults.base.document !== undefined)
-        saving.push(this.store(next, { document: base, isUnmutated: isUnmutatedAt(run, i) }))
+        saving.push(this.store(next, keptAs(base, mutatedAt(run, i))))
       base = after(next, base)
     }
     if (base !== undefined) edit.remember(base)
@@ -248,8 +268,10 @@ export class Bases {
   private async keepAll(wanted: ReadonlySet<Call>): Promise<void> {
     // Before the reads: a draft committed meanwhile may count twice, but must not be missed.
     const runs = this.runs(wanted)
-    const hasMutators = this.life.state.ofApp.size > 0
+    const mutators = [...this.life.state.ofApp]
     const previewed = await this.previewed(wanted).catch(unknown)
+    // A mutator that has not run here, such as one that only the host has, is in no base of ours.
+    const hasRun = mutators.some(({ attempted }) => attempted !== undefined)
     const found = new Map<Call, { readonly document: Fields; readonly made: Fields | undefined }>()
     // The read of each document begins with the catalog, which one message fetches for all.
     const fetched = new Map<Uint8Array, ReturnType<Backend['getMany']>>()
@@ -286,16 +308,18 @@ export class Bases {
     for (const run of runs) {
       let implied: Fields | undefined
       let origin: KeptBase | undefined
+      const mayBeMutated = hasRun || (mutators.length > 0 && run.some(({ isOwn }) => !isOwn))
       for (const call of run.filter(({ isDecided }) => !isDecided)) {
         const [base, seen] = [found.get(call), previewed?.get(call)]
         if (base !== undefined) {
-          const { isSame } = call.edit!
+          const edit = call.edit!
+          const unexplained = changedFields(edit, seen?.document, base.document)
+          const mutated = mayBeMutated ? united(seen?.mutated, unexplained) : []
           // Mutators whose writes cancel out count too, because only one of them may be refused.
-          const isImplied = isSame(base.document, implied) && !(seen?.isMutated && origin?.isUnmutated)
-          const isUnmutated = !hasMutators || (seen?.isMutated === false && isSame(seen.document, base.document))
-          if (!isImplied) saving.push(this.store(call, { ...base, isUnmutated }))
+          const isImplied = edit.isSame(base.document, implied) && covers(mutatedIn(origin), seen ? seen.mutated : [])
+          if (!isImplied) saving.push(this.store(call, { ...base, ...keptAs(base.document, mutated) }))
           else if (base.made !== undefined || call.defaults.base.document !== undefined)
-            saving.push(this.store(call, { ...base, document: undefined }))
+            saving.push(this.store(call, { ...base, ...keptAs(undefined, undefined) }))
         }
         if (call.defaults.base.document !== undefined) origin = call.defaults.base
         implied = after(call, call.defaults.base.document ?? implied)

@@ -7,7 +7,7 @@ import { z as z3 } from 'zod/v3'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
-import { arrayUnion, patch } from '../../../src/collections/operators.ts'
+import { arrayUnion, increment, patch } from '../../../src/collections/operators.ts'
 import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { Draft } from '../../../src/index.ts'
 import { offlineDevice } from './device.ts'
@@ -275,6 +275,39 @@ describe('D18 a field that a merge hides', () => {
     await rows.update('a', { done: false }).kept
     const { row, refused } = await upgrade()
     expect([row, refused.length]).toEqual([{ id: 'a', state }, refusals])
+  })
+
+  const withText = [
+    rowsWith(declaring('done', 'known', 'text').extend({ due: z.number().optional() })),
+    rowsWith(declaring('state', 'text'), {
+      version: 2,
+      migrate: (old: Row) => ({ ...migrate(old), text: old['text'] }),
+    }),
+  ] as const
+
+  test.each([
+    ['a mutator', false, 'new'],
+    ['a mutator', true, 'done'],
+    ['an update', false, 'new'],
+    ['an update', true, 'done'],
+  ])('is in doubt only if %s has changed it before its refusal: %s', async (way, known, state) => {
+    const { db, rows, upgrade } = await deviceWith(withText, { done: true, known: false, text: 'old' })
+    // The new version has no place for `due`, and a mutator cannot pass `known` on.
+    if (way === 'a mutator') db.mutate.set({ known, text: 'refused' })
+    else rows.update('a', { known, text: 'refused', due: increment(1) })
+    rows.update('a', { text: 'typed' })
+    await rows.update('a', { done: false }).kept
+    const { row, refused } = await upgrade()
+    expect([row, refused.length]).toEqual([{ id: 'a', state, text: 'typed' }, known ? 2 : 1])
+  })
+
+  test('is in doubt if a later mutator has changed it, and a third one back', async () => {
+    const { db, rows, upgrade } = await deviceWith(withText, { done: true, known: false })
+    db.mutate.set({ text: 'a' })
+    await rows.update('a', { text: 'b' }).kept
+    for (const known of [true, false]) db.mutate.set({ known })
+    await rows.update('a', { done: false }).kept
+    expect((await upgrade()).refused.at(-1)?.reason).toContain('"known"')
   })
 
   test('is in doubt if a withdrawn draft has set it before a mutator', async () => {

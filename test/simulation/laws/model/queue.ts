@@ -71,7 +71,7 @@ function mayHaveSetPartner(
   if (partner === undefined || isMutator || !('change' in call)) return false
   const others = [field, partner].filter(({ name }) => !(name in call.change))
   if (others.length !== 1 || idOf(refused.call, refused.screen) !== idOf(call, screen)) return false
-  return refused.isMutator || !('change' in refused.call) || others[0]!.name in refused.call.change
+  return !('change' in refused.call) || others[0]!.name in refused.call.change
 }
 
 export class Queue {
@@ -83,6 +83,7 @@ export class Queue {
   /** Whether a draft was refused, or has committed although its author's schema refuses it. */
   private hasDiverged = false
   private readonly refused: Pending[] = []
+  private readonly mutators: Pending[] = []
 
   constructor(journey: Journey) {
     this.journey = journey
@@ -94,6 +95,7 @@ export class Queue {
     const { call, screen } = draft
     const shownId = idOf(call, screen)
     if (wasRefused) this.refused.push(draft)
+    if (draft.isMutator) this.mutators.push(draft)
     this.hasDiverged ||= wasRefused || verdictOn(state, call) instanceof Refusal
     this.hasGenerated ||= draft.isMutator
     // The screen still has the document that has moved.
@@ -130,7 +132,9 @@ export class Queue {
     const doubts: Doubt[] = loss === 'moved' ? ['the mutator has created another id'] : []
     if (loss === 'refused' && this.meetsForeignDocument(state, draft))
       doubts.push('another user has taken the id of a refused insert')
-    if (release && this.refused.some(one => mayHaveSetPartner(release, one, draft)))
+    // One mutator may build on another, so a refused one puts the fields of all in doubt.
+    const doubted = this.refused.some(one => one.isMutator) ? [...this.refused, ...this.mutators] : this.refused
+    if (release && doubted.some(one => mayHaveSetPartner(release, one, draft)))
       doubts.push('a refused draft may have set a merged field')
     if (
       loss !== undefined ||
@@ -172,7 +176,9 @@ export class Queue {
       const isOnScreen = (one: unknown) =>
         isFields(one) && contains(screen.documents.get(idOf(call, screen) as string), part => isEqual(part, one))
       const wasOffered = shown instanceof Refusal && !isMutator && verdict.absent.some(isOnScreen)
-      if (release || wasShown || wasOffered) doubts.unshift('a pending arrayRemove finds nothing')
+      // What `db.draft` has passed is stored as it was shown.
+      const mayDiffer = this.mutators.length > 0 || contains(verdict.absent, isGenerated)
+      if (release || ((wasShown || wasOffered) && mayDiffer)) doubts.unshift('a pending arrayRemove finds nothing')
     }
     const isForeign = (one: Verdict): boolean =>
       !(one instanceof Refusal) && one.doubts.includes('a field belongs to another variant')
