@@ -1,0 +1,244 @@
+/** Pending drafts and operators that a release has stored correctly. */
+import { expect } from 'vitest'
+import { z } from 'zod'
+import { openDatabase } from '../../../platform/node/entry.ts'
+import * as hosting from '../../../platform/node/hosting/entry.ts'
+import type { CollectionDefinitions, Database, Transaction } from '../../../src/api/types.ts'
+import { until } from '../board-content.ts'
+import { type HostBuild, hostBuildOf } from '../builds.ts'
+import { type Package, type Setting, testProgram } from './program.ts'
+
+type Row = { id: string } & Record<string, unknown>
+type Rows = ReturnType<typeof rowsOf>
+type Tx = Transaction<Rows>
+type App = Database<Rows, Record<string, Row>>
+
+function rowsOf({ collection }: Package, fields: z.ZodRawShape, more: object = {}) {
+  const schema = z.object({ id: z.string(), ...fields }) as unknown as z.ZodType<Row, Partial<Row>>
+  return { rows: collection({ schema, key: 'id', ...more }) }
+}
+
+interface Trip {
+  readonly access: 'member' | 'guest'
+  /** By default, the host has the build of the page. */
+  readonly host?: HostBuild
+  readonly first: Rows
+  /** The release that the host and the app have afterwards. */
+  readonly second?: Rows
+  readonly mutators?: Record<string, (tx: Tx, argument: Row) => unknown>
+  readonly stored: readonly Row[]
+  /** `shows` waits until the list on the screen passes a test. */
+  offline(db: App, shows: (passes: (rows: readonly Row[]) => boolean) => Promise<void>): unknown
+  /** What another user stores meanwhile. */
+  readonly meanwhile?: readonly Row[]
+}
+
+/** A user makes drafts while the host is down, and sends them after a reload. */
+async function travel({ harmony, site }: Setting, trip: Trip) {
+  const { access, first, second = first, mutators = {}, stored, meanwhile = [] } = trip
+  const listener = await site.listen()
+  const hostWith = (collections: CollectionDefinitions, version: number) => {
+    const rules = {
+      version,
+      collections,
+      calls: mutators,
+      authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
+      access: () => access,
+      members: { write: 'deny' },
+      ...(access === 'guest' && { read: () => ({ rows: true }) }),
+      write: { rows: { collection: 'rows', allow: () => true } },
+    }
+    return site.host(trip.host ?? harmony, 'host', { rules } as never, listener)
+  }
+  const open = (collections: Rows) =>
+    site.user<App>(harmony, 'ada', listener, { collections, mutators, offline: true, onEvent() {} })
+  let host = await hostWith(first, 1)
+  const use = <T>(work: (rows: App['collections']['rows']) => Promise<T>) =>
+    host.use('home', room => work((room as unknown as App).collections.rows))
+  await host.rooms.create('home')
+  await use(rows => rows.putMany(stored))
+  const old = await open(first)
+  const list = old.collections.rows.live()
+  list.subscribe(() => {})
+  const shows = (passes: (rows: readonly Row[]) => boolean) => until('it is shown', () => passes(list.current ?? []))
+  await shows(rows => rows.length === stored.length)
+  await host.close()
+  await trip.offline(old, shows)
+  await Promise.all(old.drafts.current!.map(({ kept }) => kept))
+  await old.close()
+  host = await hostWith(second, 2)
+  await use(async rows => {
+    for (const { id } of stored) await rows.update(id, {})
+    for (const row of meanwhile) await rows.put(row)
+  })
+  const { drafts } = await open(second)
+  await until('the drafts are decided', () => drafts.current!.every(({ state }) => state === 'refused'))
+  return { rows: await use(rows => rows.find()), refused: drafts.current!.map(({ mutator }) => mutator) }
+}
+
+const text = z.string().default('')
+
+/** The mutator finds today's page, and the host draws another id for the line. */
+function jotting(harmony: Package): Trip {
+  let count = 0
+  return {
+    access: 'member',
+    first: rowsOf(harmony, { id: z.string().default(() => `z${'x'.repeat(++count)}`), text }),
+    mutators: {
+      async jot({ collections: { rows } }, { id }) {
+        if (!(await rows.get(id))) await rows.insert({ id })
+        await rows.insert({ text: 'Buy tea' })
+      },
+    },
+    stored: [{ id: 'start' }],
+    async offline(db, shows) {
+      db.mutate.jot!({ id: 'today' })
+      await shows(rows => rows.length === 3)
+      db.draft.rows.update('today', { text: 'Fine' })
+    },
+    meanwhile: [{ id: 'today' }],
+  }
+}
+
+for (const [name, host] of Object.entries({ '0.6': () => hostBuildOf('0.6'), 'this build': async () => hosting }))
+  testProgram('0.6', `a page agrees with a host of ${name} on the edit of a found page`, async setting => {
+    const { rows, refused } = await travel(setting, { ...jotting(setting.harmony), host: await host() })
+    const isReleased = setting.harmony.openDatabase !== openDatabase
+    expect([rows[1]!['text'], refused]).toEqual(isReleased ? ['', ['draft.rows.update']] : ['Fine', []])
+  })
+
+for (const access of ['member', 'guest'] as const) {
+  testProgram('0.5', `a ${access} edits a page that its mutator finds, beside a line with a new id`, async setting => {
+    const { rows, refused } = await travel(setting, { ...jotting(setting.harmony), access })
+    expect([rows.map(row => row['text']), refused]).toEqual([['', 'Fine', 'Buy tea'], []])
+  })
+
+  testProgram('0.5', `a ${access} updates a merged field after a refused mutator`, async setting => {
+    const migrate = ({ done, started, ...rest }: Row) => ({
+      ...rest,
+      state: done ? 'done' : started ? 'doing' : 'todo',
+    })
+    const { rows, refused } = await travel(setting, {
+      access,
+      first: rowsOf(setting.harmony, { text, done: z.boolean(), started: z.boolean() }),
+      second: rowsOf(setting.harmony, { text, state: z.string() }, { version: 2, migrate }),
+      mutators: {
+        async claim({ collections: { rows } }, { id }) {
+          await rows.update(id, { text: 'mine' })
+          if (await rows.get('lock')) throw new Error('too late')
+        },
+      },
+      stored: [{ id: 'a', done: true, started: false }],
+      async offline(db, shows) {
+        db.mutate.claim!({ id: 'a' })
+        db.draft.rows.update('a', { done: true })
+        await shows(([row]) => row!['text'] === 'mine')
+        db.mutate.claim!({ id: 'a' })
+        db.draft.rows.update('a', { text: 'typed', done: false })
+      },
+      meanwhile: [{ id: 'lock', state: 'done' }],
+    })
+    expect([rows[0], refused]).toEqual([{ id: 'a', text: 'typed', state: 'todo' }, ['claim', 'claim']])
+  })
+}
+
+testProgram('0.6', 'an edit of a name that its mutator gives up is refused, beside a found folder', async setting => {
+  const { rows, refused } = await travel(setting, {
+    access: 'member',
+    first: rowsOf(setting.harmony, { text }),
+    mutators: {
+      async add({ collections: { rows } }, { id }) {
+        if (!(await rows.get('drinks'))) await rows.insert({ id: 'drinks' })
+        await rows.insert({ id: (await rows.get(id)) ? `${id}-2` : id, text: 'mine' })
+      },
+    },
+    stored: [{ id: 'start' }],
+    async offline(db, shows) {
+      db.mutate.add!({ id: 'tea' })
+      await shows(rows => rows.length === 3)
+      db.draft.rows.delete('tea')
+    },
+    meanwhile: [{ id: 'drinks' }, { id: 'tea' }],
+  })
+  expect([rows.map(({ id }) => id), refused]).toEqual([['drinks', 'start', 'tea', 'tea-2'], ['draft.rows.delete']])
+})
+
+testProgram('0.5', 'a pending mutator writes a field that a higher version has removed', async setting => {
+  const outcome = await travel(setting, {
+    access: 'member',
+    first: rowsOf(setting.harmony, { text, seen: z.boolean().optional() }),
+    second: rowsOf(setting.harmony, { text }, { version: 2 }),
+    mutators: { save: (tx, { id, ...fields }) => tx.collections.rows.update(id, fields) },
+    stored: [{ id: 'a' }],
+    offline: db => db.mutate.save!({ id: 'a', text: 'typed', seen: true }),
+  })
+  expect(outcome).toEqual({ rows: [{ id: 'a', text: 'typed' }], refused: [] })
+})
+
+testProgram('0.5', 'a double click removes a drafted day', async setting => {
+  const { harmony } = setting
+  const [first, added] = [new Date(0), new Date(9)]
+  const outcome = await travel(setting, {
+    access: 'member',
+    first: rowsOf(harmony, { days: z.array(z.date()) }),
+    stored: [{ id: 'a', days: [first] }],
+    async offline(db, shows) {
+      db.draft.rows.update('a', { days: harmony.arrayUnion(added) })
+      await shows(([row]) => (row!['days'] as []).length > 1)
+      for (const _ of [1, 2]) db.draft.rows.update('a', { days: harmony.arrayRemove(added) })
+    },
+  })
+  expect(outcome).toEqual({ rows: [{ id: 'a', days: [first] }], refused: [] })
+})
+
+testProgram('0.5', 'two users remove one element, one of them over a migration', async setting => {
+  const { harmony } = setting
+  const fields = { shares: z.array(z.object({ user: z.string() })) }
+  const [ada, bob] = [{ user: 'ada' }, { user: 'bob' }]
+  const outcome = await travel(setting, {
+    access: 'member',
+    first: rowsOf(harmony, fields),
+    second: rowsOf(harmony, { ...fields, text }, { version: 2, migrate: (row: Row) => ({ ...row, text: '' }) }),
+    stored: [{ id: 'a', shares: [ada, bob] }],
+    offline: db => db.draft.rows.update('a', { shares: harmony.arrayRemove(bob) }),
+    meanwhile: [{ id: 'a', shares: [ada] }],
+  })
+  expect(outcome).toEqual({ rows: [{ id: 'a', shares: [ada], text: '' }], refused: [] })
+})
+
+const alone = ({ harmony, site }: Setting, fields: z.ZodRawShape) =>
+  site.peer<App>(harmony, 'alone', { collections: rowsOf(harmony, fields), offline: true })
+
+testProgram('0.5', 'the function of an update awaits a draft while updateMany is called', async setting => {
+  const db = await alone(setting, { text })
+  const { rows } = db.collections
+  await rows.putMany([{ id: 'a' }, { id: 'log' }])
+  const logged = async (row: Row) => {
+    await db.draft.rows.update('log', { text: 'edited' }).committed
+    return row
+  }
+  const calls = [rows.update('a', logged as never), rows.updateMany({ lte: 'a' }, { text: 'all' })]
+  await Promise.all(calls)
+  expect((await rows.find()).map(row => row['text'])).toEqual(['all', 'edited'])
+})
+
+testProgram('0.5', 'arrayRemove names no element of a list with generated ids', async setting => {
+  const list = z.array(z.object({ id: z.string().default(() => crypto.randomUUID()), text }))
+  const { rows } = (await alone(setting, { list })).collections
+  const { document } = await rows.put({ id: 'a', list: [{ text: 'kept' }] })
+  expect((await rows.update('a', { list: setting.harmony.arrayRemove({ text: 'other' }) })).document).toEqual(document)
+})
+
+testProgram('0.5', 'drafted patches of maps whose schemas trim keys, and drop empty texts', async setting => {
+  const { patch } = setting.harmony
+  const filled = (map: Record<string, string>) =>
+    Object.fromEntries(Object.entries(map).filter(([, one]) => one !== ''))
+  const db = await alone(setting, {
+    roles: z.record(z.string().trim(), z.string()).optional(),
+    notes: z.record(z.string(), z.string()).overwrite(filled),
+  })
+  await db.collections.rows.put({ id: 'a', notes: { ada: 'old', bob: 'old' } })
+  await db.draft.rows.update('a', { roles: patch({ ' bob ': 'reader' }) }).committed
+  await db.draft.rows.update('a', { notes: patch({ ada: '' }) }).committed
+  expect(await db.collections.rows.get('a')).toEqual({ id: 'a', roles: { bob: 'reader' }, notes: { bob: 'old' } })
+})
