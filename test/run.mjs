@@ -27,7 +27,9 @@ async function main() {
   if (late.length > 0) console.log(`\nNo time was left for these files of the newest commits' areas:\n${listOf(late)}`)
   conclude(results, [
     ...(options.gate ? ['npm run soak runs the other tests.'] : []),
-    ...(wanted.tiers.includes('extended') ? [] : ['npm test -- --extended runs the other tests.']),
+    ...(wanted.tiers.includes('extended')
+      ? []
+      : ['npm run check has the types and the linter. npm test -- --extended runs all the rest.']),
   ])
 }
 

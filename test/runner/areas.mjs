@@ -1,7 +1,7 @@
 /**
  * The features for `npm test -- --area NAME`. A test file belongs to an area if a word of its path
  * below `test/` begins with one of the terms, which are regular expressions. A file may be in
- * several areas. One of the extended tier is in at least one, or the gate would never run it.
+ * several areas. One that the gate may leave out is in at least one, or it would never run there.
  * @type {Record<string, string>}
  */
 export const areas = {

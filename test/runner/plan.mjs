@@ -6,6 +6,7 @@ import { filesOf, tiers } from './selection.mjs'
 
 /**
  * A part runs a project of Vitest, projects of Playwright, or a command, which counts as one test.
+ * Commands are in the extended tier, but a build also runs for a part that needs it.
  * @typedef {object} Part
  * @property {string} [vitest]
  * @property {string[]} [playwright]
@@ -60,10 +61,10 @@ const wrapped = names => names.join(', ').replace(/(.{60,}?,) /g, `$1\n${' '.rep
 
 export const help = `npm test -- [options]
 
-  --basic       run the basic tier, the default: every layer, in about eight minutes
-  --extended    run the rest; with --basic, all tests
-  --gate        run what CI runs, within 30 minutes: the basic tier, the kept plans, the
-                releases, each browser, and then the areas of the newest commits
+  --basic       run the basic tier, the default: every layer, in about four minutes
+  --extended    run the rest, and the checks; with --basic, everything
+  --gate        run what CI runs, within 30 minutes: the checks, all but the slow files,
+                the releases, each browser, and then the areas of the newest commits
   --area NAME   run all kinds of tests of one feature; repeatable. Areas:
                 ${wrapped(Object.keys(areas))}
   --only PART   run one part and the builds that it needs; repeatable. Parts:
@@ -122,7 +123,7 @@ function partsOf(names, wanted) {
     const files = projects.flatMap(project => filesOf(project, wanted, part.among).map(path => ({ project, path })))
     return { needs: [], ...part, name, files }
   })
-  const hasCommands = wanted.tiers.includes('basic') && wanted.areas.length === 0
+  const hasCommands = wanted.tiers.includes('extended') && wanted.areas.length === 0
   const chosen = all.filter(part => names.includes(part.name) && (part.command ? hasCommands : part.files.length > 0))
   if (chosen.length === 0) throw new Error('these options select no test')
   return all.filter(part => chosen.some(one => one === part || one.needs.includes(part.name)))

@@ -5,7 +5,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { areas } from './areas.mjs'
-import { gated, split } from './tiers.mjs'
+import { basic, gated } from './tiers.mjs'
 
 export const root = join(import.meta.dirname, '../..')
 
@@ -60,15 +60,13 @@ export const hasTerm = (term, path) => new RegExp(`\\b${term}`).test(path)
 
 const isListed = (list, project, path) => wordsOf(list).some(pattern => isNamedBy(pattern, project, path))
 
-function tierOf(project, path) {
-  const { basic, extended = '' } = split[project] ?? {}
-  const isBasic = basic === undefined ? !isListed(extended, project, path) : isListed(basic, project, path)
-  return isBasic ? 'basic' : 'extended'
-}
+const tierOf = (project, path) => (isListed(basic[project] ?? '', project, path) ? 'basic' : 'extended')
 
 /** Whether the gate always runs this file. */
-export const isGated = ({ project, path }) =>
-  tierOf(project, path) === 'basic' || isListed(gated[project] ?? '', project, path)
+export function isGated({ project, path }) {
+  const { only = '*', without = '' } = gated[project] ?? {}
+  return isListed(only, project, path) && !isListed(without, project, path)
+}
 
 /**
  * The files of a project that are in one of the wanted tiers and in one of the wanted areas.

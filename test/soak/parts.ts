@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { batchesOf } from '../runner/durations.mjs'
 import { type Job, planOf, type TestFile } from '../runner/plan.mjs'
-import { root } from '../runner/selection.mjs'
+import { isGated, root } from '../runner/selection.mjs'
 import { inNode, type Setup, withNewestValidators } from './setups.ts'
 
 export interface Extent {
@@ -55,8 +55,8 @@ function lifetimeJobs({ seed, lifetimes }: Extent): Job[] {
 }
 
 const otherNode = (runtime: string): Part => ({
-  about: `the basic tier of Vitest's tests in ${runtime}`,
-  jobs: () => batches(['--basic', ...only('unit', 'conformance', 'simulation', 'node', 'package')]),
+  about: `the gate's tests of Vitest in ${runtime}`,
+  jobs: () => batches(only('unit', 'conformance', 'simulation', 'node', 'package'), isGated),
   setUp: () => inNode(runtime),
 })
 

@@ -8,7 +8,7 @@ import { nameOf, secondsOf } from '../runner/durations.mjs'
 import { areasOf, gateJobs } from '../runner/gate.mjs'
 import { inLanes } from '../runner/lanes.mjs'
 import { type Job, planOf } from '../runner/plan.mjs'
-import { root, wordsOf } from '../runner/selection.mjs'
+import { isGated, root, wordsOf } from '../runner/selection.mjs'
 
 const { jobs: all } = planOf(['--basic', '--extended'])
 const namesIn = (jobs: readonly Job[]): string[] => jobs.flatMap(({ files }) => files.map(nameOf))
@@ -17,9 +17,9 @@ const filling = (...commits: string[][]): Job[] => gateJobs(all, commits).filter
 describe('the gate', () => {
   const always = namesIn(gateJobs(all, []))
 
-  it('always runs npm test, the kept plans, the released stores and each browser', () => {
+  it('always runs every part, npm test, the kept plans, the released stores and each browser', () => {
     const { jobs: basic } = planOf([])
-    expect(gateJobs(all, []).map(({ name }) => name)).toEqual(basic.map(({ name }) => name))
+    expect(gateJobs(all, []).map(({ name }) => name)).toEqual(all.map(({ name }) => name))
     const withoutStores = /released-(command|mixed|queries|sync|upgrade|words)\./
     const kept = namesIn(all).filter(name => /released|lifetime-plans/.test(name) && !withoutStores.test(name))
     const wanted = [...namesIn(basic), ...kept]
@@ -44,12 +44,12 @@ describe('the gate', () => {
     expect(Math.max(...ends)).toBeLessThan(30 * 60_000)
   })
 
-  it('knows an area for each source file and each extended test', () => {
+  it('knows an area for each source file and each test that it may leave out', () => {
     const sources = ['src', 'platform', 'tools', 'integrations']
       .flatMap(top => readdirSync(join(root, top), { recursive: true }).map(path => `${top}/${path}`))
       .map(path => path.replaceAll(sep, '/'))
       .filter(path => path.endsWith('.ts'))
-    const tests = planOf(['--extended']).jobs.flatMap(({ files }) => files.map(({ path }) => `test/${path}`))
+    const tests = all.flatMap(({ files }) => files.filter(file => !isGated(file)).map(({ path }) => `test/${path}`))
     const lost = [...sources, ...tests].filter(path => areasOf(path).length === 0)
     expect(lost, 'test/runner/areas.mjs').toEqual([])
     expect(Object.keys(areas)).toEqual(expect.arrayContaining(Object.values(areasOfFolders).flatMap(wordsOf)))

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { areas } from '../runner/areas.mjs'
 import { planOf } from '../runner/plan.mjs'
-import { filesOf, hasTerm, isNamedBy, projects, testFiles, tiers, wordsOf } from '../runner/selection.mjs'
-import { gated, split } from '../runner/tiers.mjs'
+import { filesOf, hasTerm, isGated, isNamedBy, projects, testFiles, wordsOf } from '../runner/selection.mjs'
+import { basic, gated } from '../runner/tiers.mjs'
 
 const partsOf = (...args: string[]): string[] => planOf(args).jobs.map(({ name }) => name)
 
@@ -23,24 +23,33 @@ describe('the tiers', () => {
     expect(runBy('--basic', '--extended')).toEqual(everything)
   })
 
-  it('leave no part out of npm test, and repeat no check', () => {
-    expect(partsOf()).toEqual(partsOf('--basic', '--extended'))
-    expect(partsOf('--extended').filter(part => ['types', 'lint', 'tidy'].includes(part))).toEqual([])
+  it('leave no part out, and give the checks to the extended tier', () => {
+    expect(partsOf('--extended')).toEqual(partsOf('--basic', '--extended'))
+    expect(partsOf().filter(part => ['types', 'lint', 'tidy', 'unused'].includes(part))).toEqual([])
   })
 
-  it('take a file that no list names', () => {
-    const tiersOf = (project: string, path: string) =>
-      tiers.filter(tier => filesOf(project, { tiers: [tier] }, [path]).length > 0)
-    expect(tiersOf('unit', 'unit/a/new-file.test.ts')).toEqual(['basic'])
-    expect(tiersOf('webkit', 'engines/new-file.spec.ts')).toEqual(['extended'])
+  it('let npm test touch every feature, Chromium, and three real peers', () => {
+    const untouched = Object.keys(areas).filter(area =>
+      projects.every(project => filesOf(project, { tiers: ['basic'], areas: [area] }).length === 0),
+    )
+    expect(untouched).toEqual(['bench', 'examples'])
+    expect(runBy()).toEqual(
+      expect.arrayContaining(['browser browser/conformance.spec.ts', 'node node/open-cluster.test.ts']),
+    )
+  })
+
+  it('add a new file to npm test only by choice, and to the gate unless it needs a browser', () => {
+    expect(Object.values(basic).join()).not.toContain('*')
+    expect(filesOf('unit', { tiers: ['basic'] }, ['unit/a/new-file.test.ts'])).toEqual([])
+    expect(isGated({ project: 'unit', path: 'unit/a/new-file.test.ts' })).toBe(true)
+    expect(isGated({ project: 'webkit', path: 'engines/new-file.spec.ts' })).toBe(false)
   })
 
   it('list only files that exist', () => {
-    for (const [project, lists] of Object.entries(split)) {
-      expect(projects).toContain(project)
-      expect(tiers, `${project} lists one tier`).toContain(Object.keys(lists).join())
+    expect(projects).toEqual(expect.arrayContaining(Object.keys({ ...basic, ...gated })))
+    for (const project of projects) {
       const files = filesOf(project)
-      const patterns = [...Object.values(lists), gated[project] ?? ''].flatMap(wordsOf)
+      const patterns = [basic[project] ?? '', ...Object.values(gated[project] ?? {})].flatMap(wordsOf)
       const stale = patterns.filter(pattern => !files.some(path => isNamedBy(pattern, project, path)))
       expect(stale, `${project} in test/runner/tiers.mjs`).toEqual([])
     }
@@ -76,7 +85,7 @@ it.each([
   [['--only', 'nothing'], 'unknown part nothing'],
   [['--gate', '--deep'], 'do not work with --deep'],
   [['--nothing'], '--nothing'],
-  [['--only', 'lint', '--extended'], 'select no test'],
+  [['--only', 'lint', '--basic'], 'select no test'],
 ])('%j is refused', (args, message) => {
   expect(() => planOf(args)).toThrow(message)
 })
