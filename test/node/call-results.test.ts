@@ -9,6 +9,7 @@ import { pagesOf } from '../../src/collections/maintenance/background.ts'
 import type { Data } from '../../src/core-ports/ports.ts'
 import { resultRows } from '../../src/sync/server/call-results.ts'
 import { OldRows } from '../../src/sync/server/old-rows.ts'
+import { patiently } from '../support/patiently.ts'
 import { startHost } from './guest-kit.ts'
 import { authenticate, type Hosted, post, startHosted } from './hosted-kit.ts'
 
@@ -37,7 +38,6 @@ const rules = defineRules({
   },
 })
 type Room = DatabaseOf<typeof rules>
-const patiently = { timeout: 15_000, interval: 10 }
 
 async function start(given: Parameters<typeof startHosted>[0] = rules) {
   onRun = () => {}

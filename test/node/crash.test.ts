@@ -9,6 +9,7 @@ import { type SeededRandom, seededRandom } from '../../src/base/random.ts'
 import type { Database } from '../../src/index.ts'
 import { CrashFiles, CrashSystem } from '../conformance/crash-files.ts'
 import { makeScript, writesIn } from '../simulation/crash-script.ts'
+import { patiently } from '../support/patiently.ts'
 import { isDeep, seedsOf } from '../support/seeds.ts'
 import { type Bundle, bundle, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 import { checkStore, openLocal, stateIn, writeScript } from './local-kit.ts'
@@ -226,7 +227,7 @@ describe('pitfall 18: after a failed sync, the system treats cached pages as wri
     files.syncFailureCode = 'ENOSPC'
     files.syncFailures = 1
     await expect(db.put('big', big)).rejects.toMatchObject({ maybeCommitted: true })
-    await vi.waitFor(() => db.put('resumed', 1), { timeout: 60_000, interval: 100 })
+    await vi.waitFor(() => db.put('resumed', 1), patiently)
     await expectAllAfterPowerLoss(db)
   })
 

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { type DatabaseEvent, defineRules, open, type Rules, type Transaction } from '../../platform/node/entry.ts'
 import { coreOfHost } from '../../platform/node/hosting/create-host.ts'
+import { patiently } from '../support/patiently.ts'
 import { authenticate, type Hosted, post, startHosted } from './hosted-kit.ts'
 
 const rules = defineRules({
@@ -19,7 +20,6 @@ const rules = defineRules({
     get: tx => tx.get(['k', 1]),
   },
 })
-const patiently = { timeout: 15_000, interval: 10 }
 const filesOf = ({ dir }: Hosted) =>
   readdirSync(dir, { recursive: true }).filter(name => /^rooms.*[\da-f]{32}$/.test(`${name}`))
 

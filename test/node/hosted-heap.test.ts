@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { open } from '../../platform/node/entry.ts'
+import { patiently } from '../support/patiently.ts'
 import { post } from './hosted-kit.ts'
 
 it('names each limit that it refuses by, and lives', async () => {
@@ -21,7 +22,6 @@ it('names each limit that it refuses by, and lives', async () => {
     post(`${url}/rooms/hall/calls/${name}`, body, { authorization: `Bearer good:${user}` })
   const naming = (limit: string) => ({ message: expect.stringContaining(limit) })
   const limitIn = (text: string) => /\(limit (\w+)\)/.exec(text)?.[1]
-  const patiently = { timeout: 30_000, interval: 20 }
 
   // As objects, each of these bodies takes twenty times its size.
   const nested = `[${'[],'.repeat(80_000)}[]]`

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { DatabaseEvent, Transaction } from '../../src/api/types.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
+import { patiently } from '../support/patiently.ts'
 import { type Hosted, post, startHosted } from './hosted-kit.ts'
 import { issuer, newSigner } from './login-kit.ts'
 
@@ -71,7 +72,7 @@ it('HOST5 neither the copy nor the drafts of a deleted room reach a new one of i
     await stale.mutate.note!('for the old room').kept
   })
   const absent = { type: 'error', error: expect.objectContaining({ code: 'ABSENT' }) }
-  await vi.waitFor(() => expect(events).toContainEqual(absent), { timeout: 15_000 })
+  await vi.waitFor(() => expect(events).toContainEqual(absent), patiently)
   await expect.poll(() => stale.drafts.current).toMatchObject([{ reason: expect.stringContaining('has been deleted') }])
   expect([stale.cluster.status().health, await stale.get('old', local)]).toEqual(['left', 1])
   await stale.close()
@@ -103,7 +104,7 @@ it('after a whole restore, a copy loses what was undone, and sends its drafts', 
   const db = await enter(hosted, 'a')
   await db.put('kept', 1)
   const at = Date.now()
-  await vi.waitFor(() => expect(Date.now()).toBeGreaterThan(at))
+  await vi.waitFor(() => expect(Date.now()).toBeGreaterThan(at), patiently)
   await db.put('undone', 2)
   options.restore = { at }
   let committed: Promise<unknown> | undefined

@@ -5,6 +5,7 @@ import { open } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/create-host.ts'
 import type { Transaction } from '../../src/api/types.ts'
 import { hostKey } from '../../tools/runs/hosts/machine.ts'
+import { patiently } from '../support/patiently.ts'
 import { temporaryFolder } from './cli-kit.ts'
 
 afterEach(() => void vi.restoreAllMocks())
@@ -127,14 +128,14 @@ describe('an inner write', () => {
     await (kind === 'job'
       ? db.transaction(tx => tx.schedule('wrong', null, { afterMs: 0 }))
       : db.mutate.wrong().committed)
-    await vi.waitFor(() => expect(warn).toHaveBeenCalledOnce(), 10_000)
+    await vi.waitFor(() => expect(warn).toHaveBeenCalledOnce(), patiently)
   })
 
   test('refuses a draft, and fails a job, that it keeps from committing', async () => {
     const { db, events } = await opened()
     await expect(db.mutate.circular().committed).rejects.toMatchObject({ code: 'REFUSED', cause: { code: 'CONFLICT' } })
     await db.transaction(tx => tx.schedule('circular', null))
-    await vi.waitFor(() => expect(events).toContainEqual(expect.objectContaining({ tries: 1 })), 10_000)
+    await vi.waitFor(() => expect(events).toContainEqual(expect.objectContaining({ tries: 1 })), patiently)
   })
 
   test('in a hosted room goes to onError', async () => {
@@ -184,7 +185,7 @@ describe('nothing is reported for', () => {
     const { db, warn } = await opened()
     const meanwhile = elsewhere(async () => {
       await db.transaction(tx => tx.schedule('right', null, { afterMs: 0 }))
-      await vi.waitUntil(() => db.get('done'), 10_000)
+      await vi.waitUntil(() => db.get('done'), patiently)
       await db.mutate.right().committed
     })
     await db.transaction(tx => Promise.all([tx.collections.lamps.put({ id: 'b', price: 1 }), meanwhile()]))

@@ -11,6 +11,7 @@ import { deleteDatabase, listDatabases, open, startSignalingServer, testRules } 
 import type { Access, Database, DatabaseEvent, OpenOptions, Transaction } from '../../src/api/types.ts'
 import { collection } from '../../src/collections/define.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
+import { patiently } from '../support/patiently.ts'
 import { secret } from '../support/room-secret.ts'
 import { runHere } from './cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
@@ -36,7 +37,7 @@ let root: string
 let events: DatabaseEvent[]
 const opened: { close(): Promise<void> }[] = []
 const local = { consistency: 'local' } as const
-const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 15_000, interval: 10 })
+const eventually = (check: () => unknown) => vi.waitFor(check, patiently)
 const role = (user: string, access: Access) => host.db.put(['role', `token:${user}`], access)
 const accesses = () => events.flatMap(event => (event.type === 'access' ? [event.access] : []))
 

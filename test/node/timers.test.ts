@@ -3,13 +3,12 @@ import { writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
 import { type ActionContext, defineRules, generateSecret, open, type Transaction } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
+import { patiently } from '../support/patiently.ts'
 import { secret } from '../support/room-secret.ts'
 import { bundle, eventOf, type Listening, runText, startServe, temporaryFolder } from './cli-kit.ts'
 
 const folder = temporaryFolder()
 afterAll(() => folder.remove())
-
-const patiently = { timeout: 60_000 }
 
 test('a timer keeps the process running, and the wait for new ones does not', async () => {
   const script = `

@@ -14,6 +14,7 @@ import type { WitnessOffer } from '../../src/platform.ts'
 import { helloOf } from '../../src/witness/access.ts'
 import { Channel } from '../../src/witness/channel.ts'
 import { answerCodec, chunkBytes, requestCodec } from '../../src/witness/wire.ts'
+import { patiently } from '../support/patiently.ts'
 import { bundle, eventOf, linesOf, runHere, temporaryFolder, Watched } from './cli-kit.ts'
 import { clock, idA, idB, random, until } from './network-kit.ts'
 import { closeAll, member, open as opened, toClose } from './signaling-kit.ts'
@@ -110,7 +111,7 @@ describe('startSignalingServer', () => {
     await db.put('list', 'lemons')
     rmSync(dir, { recursive: true })
     await expect(db.put('list', 'limes', { timeoutMs: 1_000 })).rejects.toThrow()
-    await vi.waitFor(() => expect(errors[0]).toMatchObject({ code: 'STORAGE_LOST' }), 10_000)
+    await vi.waitFor(() => expect(errors[0]).toMatchObject({ code: 'STORAGE_LOST' }), patiently)
     await server.close()
     await start({}, { port: server.port })
   })

@@ -8,6 +8,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { onDevice } from './device.ts'
 
 const seats = collection({
   schema: z.object({ id: z.string(), holder: z.string().optional(), row: z.number().default(1) }),
@@ -163,13 +164,10 @@ describe('a transaction', () => {
     await space.collections.seats.insert({ id: 'a' })
     const tx = await space.begin({ locking: 'pessimistic' })
     expect(await tx.collections.seats.get('a', { forUpdate: true })).toEqual({ id: 'a', row: 1 })
-    const other = space.transaction(
-      async ({ collections: { seats } }) => {
-        await seats.get('b', { forUpdate: true })
-        await seats.insert({ id: 'b' })
-      },
-      { timeoutMs: 5000 },
-    )
+    const other = space.transaction(async ({ collections: { seats } }) => {
+      await seats.get('b', { forUpdate: true })
+      await seats.insert({ id: 'b' })
+    })
     expect(await codeOf(other)).toBe('fulfilled')
     await tx.collections.seats.update('a', { holder: 'Ada' })
     await tx.commit()
@@ -178,8 +176,9 @@ describe('a transaction', () => {
 })
 
 describe('a prepared transaction that used collections', () => {
-  it('lets others write documents, but no new collection', async () => {
-    const space = fresh()
+  // In virtual time, because a busy machine could spend the 300 ms before the first conflict.
+  onDevice('lets others write documents, but no new collection', async ({ open }) => {
+    const space = open(definitions).space(0)
     await space.collections.seats.insert({ id: 'a' })
     const tx = await space.begin()
     await tx.collections.seats.update('a', { row: 2 })

@@ -5,6 +5,7 @@ import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { patiently } from '../../support/patiently.ts'
 
 let db: Database
 afterEach(() => db.close())
@@ -26,7 +27,7 @@ async function open() {
   })
   const timerOf = (ms: number) => [...timers].find(([, delayMs]) => delayMs === ms)?.[0]
   const fire = async (ms: number): Promise<void> => {
-    const call = await vi.waitUntil(() => timerOf(ms), { interval: 2, timeout: 5_000 })
+    const call = await vi.waitUntil(() => timerOf(ms), patiently)
     timers.delete(call)
     call()
   }
@@ -49,7 +50,7 @@ it('a retryable error is followed by runs at growing intervals, and another erro
   const transient = failing('transient', [busy(), busy(), busy()])
   const permanent = failing('permanent', [new HarmonyError('VALIDATION', 'wrong')])
   for (const ms of [1_000, 2_000, 4_000]) await fire(ms)
-  await vi.waitUntil(() => transient.live.error === undefined)
+  await vi.waitUntil(() => transient.live.error === undefined, patiently)
   expect([transient.live.current, permanent.runs(), timerOf(8_000)]).toEqual([4, 1, undefined])
 })
 
@@ -58,7 +59,7 @@ it('many failed results are read in portions, without longer pauses while that w
   const all = Array.from({ length: 50 }, (_, i) => failing(i, [busy()]))
   for (const count of [20, 40, 50]) {
     await fire(1_000)
-    await vi.waitUntil(() => all.filter(({ live }) => live.current === 2).length === count)
+    await vi.waitUntil(() => all.filter(({ live }) => live.current === 2).length === count, patiently)
   }
 })
 
@@ -69,7 +70,7 @@ it('a snapshot or watch that is refused for a moment does not make all results r
   vi.spyOn(core, 'snapshot').mockRejectedValueOnce(busy())
   const watch = vi.spyOn(core, 'watch').mockRejectedValueOnce(busy())
   await db.live(['second'], state => state.get('a')).ready
-  await vi.waitUntil(() => watch.mock.calls.length > 1, { timeout: 5_000 })
+  await vi.waitUntil(() => watch.mock.calls.length > 1, patiently)
   expect(first.runs()).toBe(1)
 })
 
@@ -90,9 +91,9 @@ it('a function whose read gets no answer is run again', async () => {
   const read = vi.spyOn(core, 'getMany').mockReturnValueOnce(new Promise(() => {}))
   const live = db.live(['a'], state => state.get('a'))
   live.subscribe(() => {})
-  await vi.waitUntil(() => read.mock.calls.length > 0)
+  await vi.waitUntil(() => read.mock.calls.length > 0, patiently)
   await fire(10_000)
   await expect(live.ready).rejects.toMatchObject({ code: 'TIMEOUT', retryable: true })
   await fire(1_000)
-  await vi.waitUntil(() => live.current === 1)
+  await vi.waitUntil(() => live.current === 1, patiently)
 })

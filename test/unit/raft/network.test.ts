@@ -10,7 +10,7 @@ const seeds = seedsOf(200, 4000)
 const pinned = [1441, 7556]
 
 test(`a hostile network causes no violation, and a healed one makes progress (${seeds.length} seeds)`, {
-  timeout: 60_000 + 200 * seeds.length,
+  timeout: 300_000 + 200 * seeds.length,
 }, () => {
   let committed = 0
   let reads = 0

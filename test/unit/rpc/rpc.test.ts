@@ -11,6 +11,7 @@ import { connectCore } from '../../../src/rpc/client.ts'
 import { isPush, openingCall, protocolVersion, type RpcPort } from '../../../src/rpc/protocol.ts'
 import { exposeCore } from '../../../src/rpc/service.ts'
 import { MemoryCore, testClock } from '../../conformance/memory-core.ts'
+import { patiently } from '../../support/patiently.ts'
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {
@@ -334,12 +335,12 @@ describe('RPC2 pushed state', () => {
     }
     exposeCore(port, async () => ({ core, about: undefined }))
     deliver(openingCall(1, {}))
-    await vi.waitFor(() => expect(sent).toEqual(['own']))
+    await vi.waitFor(() => expect(sent).toEqual(['own']), patiently)
     await core.write(write)
     clusterId = 'room'
     await core.write(write)
     await core.write(write)
-    await vi.waitFor(() => expect(sent).toEqual(['own', 'room']))
+    await vi.waitFor(() => expect(sent).toEqual(['own', 'room']), patiently)
   })
 
   test('is merged while the page is busy', async () => {

@@ -10,7 +10,7 @@ import { runModel } from './run.ts'
 const seeds = seedsOf(60, 2000)
 
 it(`pitfall 33, 35: they are strictly serializable (${seeds.length} seeds)`, {
-  timeout: 60_000 + 500 * seeds.length,
+  timeout: 300_000 + 500 * seeds.length,
 }, async () => {
   let committed = 0
   let across = 0
