@@ -32,6 +32,7 @@ const pairs = releasesWith('board').flatMap(release => [
 ])
 
 const isAfter04 = (build: string): boolean => build !== '0.3' && build !== '0.4'
+const isAfter05 = (build: string): boolean => isAfter04(build) && build !== '0.5'
 
 /** A release beside itself runs none of our code. The newest one is the control for the others. */
 const equalPairs = [releasesWith('board').at(-1)!, thisBuild].map(build => [build, build])
@@ -133,11 +134,11 @@ describe.each([...pairs, ...equalPairs])('a page of %s, a host of %s', (ofPage, 
       const mine = { where: { owner: 'ada' }, orderBy: 'due', limit: 2 } as const
       const { documents, cursor } = await tasks.page(mine)
       expect(idsOf([...documents, ...(await tasks.find({ ...mine, after: cursor }))])).toEqual([2, 5, 1])
-      const isNew = ofPage === thisBuild && ofHost === thisBuild
+      const isNew = isAfter05(ofPage) && isAfter05(ofHost)
       expect((await tasks.explain(mine)).sorts).toBe(!readsAll && !isNew)
       if (readsAll) expect(idsOf(await tasks.find({ where: { due: { gte: 'b' } }, orderBy: 'due' }))).toEqual([3, 1])
       const either = tasks.find({ where: { or: [{ owner: 'ada' }, { readers: 'ada' }] }, orderBy: 'due' })
-      if (readsAll || ofPage === thisBuild) expect(idsOf(await either)).toEqual([2, 5, 3, 1])
+      if (readsAll || isAfter05(ofPage)) expect(idsOf(await either)).toEqual([2, 5, 3, 1])
       else await expect(either).rejects.toMatchObject({ code: 'FORBIDDEN' })
       const live = tasks.live(mine)
       live.subscribe(() => {})
