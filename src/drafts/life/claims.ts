@@ -89,13 +89,11 @@ export const isDisplaced = (claim: Claim, ofRun: Inserted = []): boolean =>
  * For a run that has not inserted the claimed id. New ids are first paired with the other previewed
  * inserts, so one is left for the claimed document only if the run has no fewer of its kind.
  */
-function hasSuccessor({ checksum, count, previewed, marked }: Claim, ofRun: Inserted): boolean {
-  if (marked !== undefined && inCollectionOf(marked[0], ofRun).length > 0) {
-    const [mark, ofOrigin, equal] = marked
-    return inGroupOf(mark, ofRun, ids).length >= ofOrigin || inGroupOf(mark, ofRun, 1).length >= equal
-  }
-  const ofSeries = (all: Inserted): number => inGroupOf(checksum, all, ids).length
-  return inCollectionOf(checksum, ofRun).length >= count || ofSeries(ofRun) >= ofSeries(previewed)
+function hasSuccessor({ marked }: Claim, ofRun: Inserted): boolean {
+  // Release 0.6 has made the claim or the run. Without marks, any new id may be the successor.
+  if (marked === undefined || inCollectionOf(marked[0], ofRun).length === 0) return true
+  const [mark, ofOrigin, equal] = marked
+  return inGroupOf(mark, ofRun, ids).length >= ofOrigin || inGroupOf(mark, ofRun, 1).length >= equal
 }
 
 /**

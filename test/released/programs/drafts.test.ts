@@ -103,7 +103,7 @@ function jotting(harmony: Package): Trip {
 for (const [name, host] of Object.entries({ '0.6': () => hostBuildOf('0.6'), 'this build': async () => hosting }))
   testProgram('0.6', `a page agrees with a host of ${name} on the edit of a found page`, async setting => {
     const { rows, refused } = await travel(setting, { ...jotting(setting.harmony), host: await host() })
-    const isReleased = setting.harmony.openDatabase !== openDatabase
+    const isReleased = setting.harmony.openDatabase !== openDatabase || name === '0.6'
     expect([rows[1]!['text'], refused]).toEqual(isReleased ? ['', ['draft.rows.update']] : ['Fine', []])
   })
 

@@ -32,12 +32,12 @@ const runOf = (texts: Record<string, string>) =>
 const days = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`day ${i}`, '']))
 
 describe.each(['with marks', 'without marks'])('a commit %s lacks the claimed id', way => {
-  it.each<[string, string, Record<string, string>, Record<string, string>, boolean, boolean?]>([
+  it.each<[string, string, Record<string, string>, Record<string, string>, boolean]>([
     ['it has found it', 'today', { today: '', '?first': 'Tea' }, { '?second': 'Tea' }, false],
     ['it has found it last', 'today', { '?first': 'Tea', today: '' }, { '?second': 'Tea' }, false],
     ['it has found it, and counted on', 'today', { today: '', 'line 1': 'Tea' }, { 'line 2': 'Tea' }, false],
-    ['it has found it among many', 'day 99', days(100), days(99), false, true],
-    ['it has found it, and added lines', 'today', { today: '' }, { '?first': 'Tea' }, false, true],
+    ['it has found it among many', 'day 99', days(100), days(99), false],
+    ['it has found it, and added lines', 'today', { today: '' }, { '?first': 'Tea' }, false],
     ['it has taken another', 'tea', { tea: 'Tea' }, { 'tea-2': 'Tea' }, true],
     ['it has taken another with other texts', 'tea', { tea: 'Tea' }, { 'tea-2': 'Copy' }, true],
     [
@@ -48,11 +48,11 @@ describe.each(['with marks', 'without marks'])('a commit %s lacks the claimed id
       true,
     ],
     ['it has counted on beside a found one', 'no 1', { today: '', 'no 1': 'Bill 1' }, { 'no 2': 'Bill 2' }, true],
-    ['it has taken another beside a found one', 'tea', { drinks: '', tea: 'Tea' }, { 'tea-2': 'Tea' }, true, false],
-  ])('%s', (_, id, previewed, committed, withMarks, withoutMarks = withMarks) => {
+    ['it has taken another beside a found one', 'tea', { drinks: '', tea: 'Tea' }, { 'tea-2': 'Tea' }, true],
+  ])('%s', (_, id, previewed, committed, withMarks) => {
     const claim = claimOf('creator', { collection: 'items', id }, runOf(previewed))!
     const inserted = runOf(committed).filter((_, i) => way === 'with marks' || i % 2 === 0)
-    expect(isDisplaced(claim, inserted)).toBe(way === 'with marks' ? withMarks : withoutMarks)
+    expect(isDisplaced(claim, inserted)).toBe(withMarks || way === 'without marks')
     expect(mayBeDisplaced(claim, inserted)).toBe(true)
   })
 })
