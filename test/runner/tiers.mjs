@@ -84,7 +84,7 @@ export const gated = {
       *memory bench call-results cell cli cli-bench cli-documents cli-host* cli-input cli-output cli-past cli-rooms
       cli-serve cli-simulate cli-workloads damage deploy drafts-over-releases event-loop failing-calls full-disk
       full-room-drafts guest-attack guest-limits guest-memory held-states history-option host-backup* host-rebuild
-      host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload import-documents import-order
+      host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload import-columns import-documents import-order
       level log-* member-histories member-limits member-traffic members new-collections open-cost operating operators
       pool-writers readers released-command released-mixed released-queries released-sync released-upgrade
       released-words routers/* rtc rtc-adoption rtc-conformance rtc-own-stack rule-limits rules-file runtimes
