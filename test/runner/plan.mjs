@@ -61,7 +61,7 @@ const wrapped = names => names.join(', ').replace(/(.{60,}?,) /g, `$1\n${' '.rep
 
 export const help = `npm test -- [options]
 
-  --basic       run the basic tier, the default: every layer, in about four minutes
+  --basic       run the basic tier, the default: every layer, in about three minutes
   --extended    run the rest, and the checks; with --basic, everything
   --gate        run what CI runs, within 30 minutes: the checks, all but the slow files,
                 the releases, each browser, and then the areas of the newest commits

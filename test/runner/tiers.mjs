@@ -4,7 +4,7 @@
  */
 
 /**
- * The basic tier: `npm test` tries every layer in about four minutes on two cores. All other files
+ * The basic tier: `npm test` tries every layer in about three minutes on two cores. All other files
  * are the extended tier, so a new file joins only by choice. Choose one that is quick, and that
  * passes beside two busy loops.
  * @type {Record<string, string>}
