@@ -432,15 +432,15 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await send()).toEqual(['ok', 'ok', 'ok'])
   })
 
-  story(kind, 'D30 a mutator finds one document, and moves another', first, async ({ open, stored }) => {
+  story(kind, 'D30 a mutator skips one number, and moves another', first, async ({ open, stored }) => {
     await stored.put({ id: 0 })
     const { db, show, send } = await open()
     db.mutate.jot('line')
     await show()
     for (const id of [1, 2]) await db.draft.notes.update(id, { body: 'edited' }).kept
     await stored.putMany([{ id: 1 }, { id: 2, body: 'of another user' }])
-    expect(await send()).toEqual(['ok', 'ok', 'ABSENT'])
-    expect(bodiesOf(await stored.find())).toEqual([undefined, 'edited', 'of another user', 'line'])
+    expect(await send()).toEqual(['ok', 'ABSENT', 'ABSENT'])
+    expect(bodiesOf(await stored.find())).toEqual([undefined, undefined, 'of another user', 'line'])
   })
 
   story(kind, 'D30 edits of numbers that stay leave with their mutators', first, async ({ open, stored }) => {

@@ -22,8 +22,8 @@ export interface Claim {
   readonly count: number
   /** The checksums of those inserted documents. For a long list, only the claimed one's. */
   readonly previewed: Inserted
-  /** The document's mark, and how many of the preview's have its origin, and how many equal it. */
-  readonly marked?: readonly [mark: number, ofOrigin: number, equal: number]
+  /** The marks of `previewed`. Release 0.6 omits them. */
+  readonly marks?: readonly number[]
 }
 
 /** Limits the checksums in a claim, because each edit stores and sends them. */
@@ -63,15 +63,17 @@ const inGroupOf = (checksum: number, all: Inserted, size: number): Inserted =>
 
 const inCollectionOf = (checksum: number, all: Inserted): Inserted => inGroupOf(checksum, all, series * ids)
 
+/** In a run of release 0.6, this is no mark, and so equals none. */
+const markIn = (all: Inserted, checksum: number): number => all[all.indexOf(checksum) + 1] ?? -1
+
 /** Undefined if the preview has not inserted the document. */
 export function claimOf(creator: string, document: DocumentRef, ofPreview: Inserted): Claim | undefined {
   const checksum = checksumOf(document)
   const all = inCollectionOf(checksum, ofPreview)
   const [at, count] = [all.indexOf(checksum), all.length]
   if (at < 0) return undefined
-  const mark = ofPreview[ofPreview.indexOf(checksum) + 1]!
-  const marked = [mark, inGroupOf(mark, ofPreview, ids).length, inGroupOf(mark, ofPreview, 1).length] as const
-  return { creator, checksum, at, count, previewed: count > previewedMax ? [checksum] : all, marked }
+  const previewed = count > previewedMax ? [checksum] : all
+  return { creator, checksum, at, count, previewed, marks: previewed.map(one => markIn(ofPreview, one)) }
 }
 
 /** Undefined for anything but a claim. A host gets it from a guest. */
@@ -86,14 +88,21 @@ export const isDisplaced = (claim: Claim, ofRun: Inserted = []): boolean =>
   mayBeDisplaced(claim, ofRun) && (ofRun.includes(claim.checksum) || hasSuccessor(claim, ofRun))
 
 /**
- * For a run that has not inserted the claimed id. New ids are first paired with the other previewed
- * inserts, so one is left for the claimed document only if the run has no fewer of its kind.
+ * For a run that has not inserted the claimed id. Each new id may be its successor, unless it takes
+ * the place of another previewed insert with the same mark.
  */
-function hasSuccessor({ marked }: Claim, ofRun: Inserted): boolean {
-  // Release 0.6 has made the claim or the run. Without marks, any new id may be the successor.
-  if (marked === undefined || inCollectionOf(marked[0], ofRun).length === 0) return true
-  const [mark, ofOrigin, equal] = marked
-  return inGroupOf(mark, ofRun, ids).length >= ofOrigin || inGroupOf(mark, ofRun, 1).length >= equal
+function hasSuccessor({ checksum, previewed, marks = [] }: Claim, ofRun: Inserted): boolean {
+  const isNew = (one: number): boolean => !previewed.includes(one)
+  // A run that counts on may have skipped the document, whose number is now another one's.
+  if (inGroupOf(checksum, ofRun, ids).some(isNew)) return true
+  const own = marks[previewed.indexOf(checksum)]
+  const unpaired = marks.filter((mark, i) => mark !== own && !ofRun.includes(previewed[i]!))
+  for (const one of inCollectionOf(checksum, ofRun).filter(isNew)) {
+    const at = unpaired.indexOf(markIn(ofRun, one))
+    if (at < 0) return true
+    unpaired.splice(at, 1)
+  }
+  return false
 }
 
 /**
