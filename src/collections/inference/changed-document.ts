@@ -188,8 +188,10 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
     }
     if (output === undefined) {
       const tree = fieldsOf(definition)
-      const isDeclared = tree.schemasAt(place, input).length > 0 || tree.isEntry(place)
-      if (isDeclared && kind === undefined && !tree.strips(place.slice(0, -1), place.at(-1)!, input, 'some')) {
+      const [path, name] = [place.slice(0, -1), place.at(-1)!]
+      const isDeclared =
+        tree.schemasAt(place, input).length > 0 || tree.isEntry(place) || tree.hiddenNames(path)?.includes(name)
+      if (isDeclared && kind === undefined && !tree.strips(path, name, input, 'some')) {
         lacking.push(one)
         continue
       }
@@ -216,9 +218,12 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
   return corrected.size + reset.length === 0 ? made : undefined
 }
 
+const isEmpty = (value: unknown): boolean =>
+  typeof value === 'string' ? value.trim() === '' : !value || isSame(value, []) || isSame(value, {})
+
 /**
- * A step around a field may drop its value, such as an empty text. One around a map may also store
- * it under another key, if it then leaves that key alone. No more may get lost.
+ * A step around a field may drop an empty value. One around a map may also store a value under
+ * another key, if it then leaves that key alone. No more may get lost.
  */
 function* assertNothingLost(update: Update, made: Fields, lacking: readonly Named[]): Steps<void> {
   const { definition } = update
@@ -228,10 +233,11 @@ function* assertNothingLost(update: Update, made: Fields, lacking: readonly Name
     const output = (yield* probed(definition, other)).made
     return names.filter(name => output === undefined || !isSame(output[name], made[name]))
   }
-  const affected = yield* differingFor(inputWith(update, new Map(lacking.map(one => [one, undefined]))))
   const unstable = yield* differingFor(names.reduce((one, name) => withValueAt(one, [name], made[name]), input))
-  for (const { place } of lacking) {
-    let isLost = affected.includes(place[0]!) && (unstable.includes(place[0]!) || !fieldsOf(definition).isEntry(place))
+  for (const one of lacking) {
+    const { place, value } = one
+    const hasEffect = (yield* differingFor(inputWith(update, new Map([[one, undefined]])))).includes(place[0]!)
+    let isLost = hasEffect ? unstable.includes(place[0]!) || !fieldsOf(definition).isEntry(place) : !isEmpty(value)
     for (let outer = place.slice(0, -1); !isLost && outer.length > 0; outer = outer.slice(0, -1))
       isLost = yield* isFallbackAt(definition, outer, input, valueAt(made, outer))
     if (isLost) throw refusal(definition, place, dropped)

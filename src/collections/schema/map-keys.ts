@@ -28,6 +28,8 @@ export function withParsedKeys(definition: Definition, change: Fields, stored: (
       const key = stays ? name : parsed
       // Of two plain values the later one wins, as in the schema. An operator would get lost.
       if (entries.has(key) && [entries.get(key), value].some(isOperator)) return fields
+      // A rename to another spelling of the same key must not delete the entry.
+      if (entries.has(key) && value === undefined) continue
       const inner =
         isPatch(value) && visit(value.operand as Fields, tree.inside(variants, key), () => fieldOf(found(), key))
       entries.set(key, inner ? operatorOf('patch', inner) : value)

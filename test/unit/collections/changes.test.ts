@@ -263,6 +263,8 @@ describe.each(Object.entries({ direct, asDraft, migrated }))('%s', (_, update) =
       ['patches', { Bob: patch({ role: 'new' }) }, { bob: { role: 'new', visits: 5 } }],
       ['counts', { Bob: patch({ visits: increment(1) }) }, { bob: { ...bob, visits: 6 } }],
       ['removes', { Bob: undefined }, {}],
+      ['renames', { Bob: { role: 'new' }, bob: undefined }, { bob: { role: 'new', visits: 0 } }],
+      ['renames, with the old key first', { bob: undefined, Bob: bob }, { bob }],
     ])('%s', async (_, entries, map) => {
       expect(await update(schema, { id: 'a', map: { bob } }, { map: patch(entries) })).toEqual({ id: 'a', map })
     })
@@ -295,6 +297,23 @@ describe.each(Object.entries({ direct, asDraft }))('%s', (_, update) => {
       expect(result).toEqual({ id: 'a', map: { a: '1', b: '3', c: '4' } })
     },
   )
+
+  it.each<[StandardSchemaV1, Row]>([
+    [v.object({ id: v.string(), map: v.record(v.string(), v.string()) }), { constructor: 'typed' }],
+    [z.object({ id: z.string(), map: anyMap }), { ['__proto__']: 'typed' }],
+    [z.object({ id: z.string(), map: anyMap.overwrite(({ c, ...map }) => trimmed(map)) }), { ' b': '3', c: 'typed' }],
+  ])('refuses a value that would get lost (%#)', async (schema, entries) => {
+    const result = update(schema, { id: 'a', map: { a: '1' } }, { map: patch(entries) })
+    await expect(result).rejects.toThrow("is not in the schema's output")
+  })
+
+  it('clears a field that a step before its object drops', async () => {
+    const filled = (map: object) => Object.fromEntries(Object.entries(map).filter(([, text]) => text !== ''))
+    const map = z.preprocess(filled, z.object({ a: z.string().optional(), b: z.string() }))
+    const [schema, stored] = [z.object({ id: z.string(), map }), { id: 'a', map: { a: '1', b: '2' } }]
+    expect(await update(schema, stored, { map: patch({ a: '' }) })).toEqual({ id: 'a', map: { b: '2' } })
+    await expect(update(schema, stored, { map: patch({ c: '' }) })).rejects.toThrow('is not in the schema;')
+  })
 
   it('clears an entry whose value the schema drops, but not by a fallback', async () => {
     const filled = texts.overwrite(map => Object.fromEntries(Object.entries(map).filter(([, text]) => text !== '')))
