@@ -74,6 +74,19 @@ describe('numbers', () => {
     expect([status, values]).toEqual([0, expected])
   })
 
+  test.each(['z.any()', 'z.union([z.number(), z.string()])'])('%s keeps a list as text, with a note', async schema => {
+    const { values, err } = await imported(csvOf(['1', '2', '3,10']), ...withField(schema), '--typed')
+    expect([values, notesIn(err)]).toEqual([['1', '2', '3,10'], [has('like 3,10')]])
+  })
+
+  test('ids such as .5 and .50 stay apart', async () => {
+    const text = 'id,v\n.5,a\n.50,b'
+    expect((await imported(text, ...typed)).values).toEqual(['a', 'b'])
+    const dir = ['--dir', folder.in('keys')]
+    await runHere(['import', folder.in('input'), '--format', 'csv', ...dir, ...typed])
+    expect((await runHere(['scan', ...dir])).out).toMatch(/"\.5".*"\.50"/s)
+  })
+
   test('the values of keys have fractions without a zero, too', async () => {
     await imported('id,v,sign\n1,.25,+1.5', ...typed)
     const dir = ['--dir', folder.in('keys')]
@@ -96,7 +109,18 @@ describe.each([csvOf, jsonOf])('dates in %o', fileOf => {
     ['z.date()', '--type', 'v=date'],
   ])('%s takes the unit of the column', async (schema, ...flags) => {
     const { status, values, err } = await imported(fileOf(birthdays.map(Date.parse)), ...withField(schema), ...flags)
-    expect([status, values, notesIn(err)]).toEqual([0, birthdays, [has('1970-02-14')]])
+    const notes = notesIn(err).filter(line => line.includes('other rows'))
+    expect([status, values, notes]).toEqual([0, birthdays, [has('1970-02-14')]])
+  })
+
+  test.each(['1984-02-14', '2005-02-14'])('--type notes that it takes milliseconds for %s', async day => {
+    const { values, err } = await imported(fileOf([Date.parse(day)]), '--key', 'id', '--type', 'v=date')
+    expect([values, notesIn(err)]).toEqual([[day], [has(day)]])
+  })
+
+  test('a text that is shorter than most milliseconds gets a note', async () => {
+    const { values, err } = await imported(fileOf([`${Date.parse('1984-02-14')}`]), ...withField('z.coerce.date()'))
+    expect([values, notesIn(err)]).toEqual([['1984-02-14'], [has('1984-02-14')]])
   })
 
   test('each nested field has its own unit', async () => {
@@ -119,6 +143,13 @@ describe.each([csvOf, jsonOf])('dates in %o', fileOf => {
     [[1e6 * seconds, 1e6 * seconds], []],
     [[20260201, 20260202], []],
     [['202602011030', '202602021030'], []],
+    [['260201103000', '251224180000'], []],
+    [['13022026103000', '24122025180000'], []],
+    [[seconds, 1000 * seconds], ['2026-01-01']],
+    [
+      [1e6 * seconds, 1000 * seconds, 1000 * seconds],
+      ['2026-01-01', '2026-01-01'],
+    ],
     [[true, 1000 * seconds], ['2026-01-01']],
   ])('%j are no milliseconds', async (times, expected) => {
     const { status, values, err } = await imported(fileOf(times), ...withField('z.coerce.date()'))

@@ -65,22 +65,31 @@ export class ColumnReader {
   private readonly numbers: Numbers
   readonly hasNumbers: boolean
   private readonly hasLetterCodes: boolean
+  /** As numbers, the keys `.5` and `.50` would be one. */
+  private readonly addsZero: boolean
   private readonly note: (line: number, text: string) => void
   private readonly noted = new Set<string>()
 
   /** @param note Called once for each kind of doubt, at the first cell that raises it. */
-  constructor(name: string, numbers: Numbers, census: Census, note: (line: number, text: string) => void) {
+  constructor(
+    name: string,
+    numbers: Numbers,
+    census: Census,
+    note: (line: number, text: string) => void,
+    isKey = false,
+  ) {
     this.name = JSON.stringify(name)
     this.numbers = numbers
     this.note = note
     this.hasLetterCodes = census.hasLetterCodes
     const count = census.with[numbers.mark ?? 'point']
     this.hasNumbers = count > 0 && 2 * count >= census.filled
+    this.addsZero = this.hasNumbers && !isKey
   }
 
   /** Undefined if the cell has no number, in any notation. */
   number(text: string, line: number): Result<unknown> | undefined {
-    const cell = this.hasNumbers ? withZero(plain(text)) : plain(text)
+    const cell = this.addsZero ? withZero(plain(text)) : plain(text)
     const { mark, by } = this.numbers
     const point = numberWith('point', cell)
     if (point === cell && !cell.includes('.')) return parseValue(cell)

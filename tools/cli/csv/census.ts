@@ -104,6 +104,11 @@ export class Census {
     return this.letterCodes.count > 0 && this.fractions === 0
   }
 
+  /** Most cells are like `.25`. */
+  get lacksZeros(): boolean {
+    return 2 * this.withoutZero > this.filled - this.nulls
+  }
+
   /** A cell for which the user may expect numbers in a column of text. Postal codes are none. */
   get likeNumber(): string | undefined {
     const { count, first } = this.likeNumbers

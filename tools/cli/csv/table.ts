@@ -144,7 +144,9 @@ class Table {
     this.keyColumns = destination ? [] : wanted.map(name => columnOf(names, name))
     const cells = names.map((_, at) => layout.columns[at] ?? new Census())
     const numbers = numbersOf(cells, dialect.separator, decimal)
-    this.columns = names.map((name, at) => new ColumnReader(name, numbers[at]!, cells[at]!, note))
+    this.columns = names.map(
+      (name, at) => new ColumnReader(name, numbers[at]!, cells[at]!, note, this.keyColumns.includes(at)),
+    )
     if (quotes === 'auto' && !dialect.quotes)
       note(this.header, 'quotation marks are read as plain text; if they enclose cells, add --quotes on')
     const marks = decimal === undefined ? marksOf(cells, dialect.separator) : []

@@ -6,9 +6,11 @@ import type { DateOptions } from './dates.ts'
 
 /** Bounds the memory, because the names of fields may be data. */
 const columnsMax = 100_000
-const year10000 = Date.UTC(10_000, 0)
+export const year10000 = Date.UTC(10_000, 0)
+const [year, month, day] = ['(?:19|20)\\d\\d', '(?:0[1-9]|1[0-2])', '(?:0[1-9]|[12]\\d|3[01])']
+const compactDays = [year + month + day, `\\d\\d${month}${day}`, day + month + year, month + day + year]
 /** 202602011030: a day and a time without separators. */
-const compactTime = /^(?:19|20)\d\d(?:0[1-9]|1[0-2])(?:0[1-9]|[12]\d|3[01])(?:\d\d){2,3}$/
+const compactTime = new RegExp(`^(?:${compactDays.join('|')})(?:[01]\\d|2[0-4])(?:[0-5]\\d){1,2}$`)
 
 /** As milliseconds, seconds and 20260201 would be near 1970, and microseconds after 9999. */
 export const isOddTime = (number: number): boolean => Math.abs(number) < 1e10 || Math.abs(number) >= year10000
@@ -41,9 +43,9 @@ export class TimeColumn {
     }
   }
 
-  /** One time in milliseconds shows the unit, unless most numbers look like another one. */
+  /** One time in milliseconds shows the unit, unless half of the numbers look like another one. */
   get hasMilliseconds(): boolean {
-    return this.milliseconds > 0 && 2 * this.otherUnits <= this.numbers
+    return this.milliseconds > 0 && 2 * this.otherUnits < this.numbers
   }
 
   /** Undefined if the days show no order, or both. */

@@ -129,7 +129,9 @@ export async function destinationIn(
     if (given === 'skip' || header === '') return undefined
     const isFixed = given !== undefined || schema === undefined
     const doubted = isNumeric(census.type) ? ownMark?.doubted : undefined
-    const apparent = typed && doubted !== undefined ? 'string' : census.type
+    // As numbers, the ids .5 and .50 would be one.
+    const isText = (typed && doubted !== undefined) || (name === key && census.lacksZeros)
+    const apparent = isText ? 'string' : census.type
     const mayBeNoText = !typed && (apparent !== 'string' || census.hasDates)
     if (given === undefined && needsRules(name, mayBeNoText)) throw usage(unknownField(header))
     const isRead =
@@ -139,8 +141,11 @@ export async function destinationIn(
       note(
         `the column "${header}" is stored as text; ${doubted ? '' : '--typed or '}--type "${header}=${apparent}" would convert it`,
       )
-    const doubt = typed && isFixed && given === undefined && type === 'string' && doubtOf(header, census, doubted)
-    if (doubt) note(`the column "${header}" is stored as text; ${doubt}`)
+    const doubt = typed && given === undefined && type === 'string' && doubtOf(header, census, doubted)
+    const asText = `the column "${header}" is stored as text; ${doubt}`
+    if (doubt && isFixed) note(asText)
+    // Only a stored row shows whether the schema has taken the text.
+    const mayStayText = doubt && !isFixed && (doubted !== undefined || census.hasLetterCodes)
     const column = { reader, type, isFixed, isInferred: given === undefined, mark: ownMark?.mark }
     const timesAt = (path: Path) => census.times.at(path.slice(1))
     return {
@@ -148,6 +153,7 @@ export async function destinationIn(
         fieldAt([name], { value: text, isCell: true }, column, readingOf(line, timesAt)),
       onStored(text: string, stored: unknown, line: number): void {
         reader.noteNullMark(stored, line)
+        if (mayStayText && stored === text) reader.once(line, 'column', asText)
         if (column.isInferred && isNumeric(type) && isNumeric(typeOf(stored))) reader.noteNotation(text, stored, line)
       },
     }

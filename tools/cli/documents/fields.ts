@@ -158,7 +158,7 @@ export function fieldAt(
   const text = hasText ? String(value) : ''
   const note: Field['note'] = (kind, predicate) =>
     reader.once(reading.line, kind, `${text.slice(0, 80) || 'a value'} in "${nameOf(path)}" ${predicate}`)
-  const asTime = () => timeOf(value, () => reading.timesAt(path), note)
+  const asTime = (isCoerced = true) => timeOf(value, isCoerced, () => reading.timesAt(path), note)
   const readAs = (type: FieldType) => {
     if (type === own) return is(value)
     if (type === 'date') return hasText ? dayOf(text, reading, () => reading.timesAt(path), note) : undefined
@@ -174,7 +174,7 @@ export function fieldAt(
     const meaning = readAs(type)
     if (meaning !== undefined) return yield meaning
     if (!isCell && (type === 'json' || (isInferred && (type !== 'date' || own !== 'string')))) return yield is(value)
-    const time = type === 'date' ? asTime() : undefined
+    const time = type === 'date' ? asTime(false) : undefined
     if (!time?.ok) return yield time ?? refusal(type, `, or give "${nameOf(path)}" another --type`)
     yield is(new Date(time.value))
     // The schema may make the date itself, and take only the number.

@@ -2,23 +2,31 @@
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { type DateOptions, dateOf, lacksOrder } from '../csv/dates.ts'
-import { isOddTime, type TimeColumn, timeIn } from '../csv/time-census.ts'
+import { isOddTime, type TimeColumn, timeIn, year10000 } from '../csv/time-census.ts'
 
 type Note = (kind: string, predicate: string) => void
 
 export const noTime = (value: unknown): Result<never> =>
   invalidValue(`${value} is no date; write it in ISO 8601, or if it has another unit, as milliseconds since 1970`)
 
-/** The milliseconds since 1970. Undefined for a value that is neither a number nor a boolean. */
-export function timeOf(value: unknown, column: () => TimeColumn, note: Note): Result<number> | undefined {
+/**
+ * The milliseconds since 1970. Undefined for a value that is neither a number nor a boolean.
+ * @param isCoerced The schema makes the date, and so has chosen the unit of a plain number.
+ */
+export function timeOf(
+  value: unknown,
+  isCoerced: boolean,
+  column: () => TimeColumn,
+  note: Note,
+): Result<number> | undefined {
   const time = timeIn(value)
   if (time === undefined) return typeof value === 'boolean' ? noTime(value) : undefined
   // A text of another length may be a day in digits, such as 202602011030.
   const isPlain = typeof value === 'string' ? /^[1-9]\d{12}$/.test(value) : time === 0 || !isOddTime(time)
-  if (isPlain) return { ok: true, value: time }
+  if (!isPlain && (Math.abs(time) >= year10000 || !column().hasMilliseconds)) return noTime(value)
   const date = new Date(time).toJSON()
-  if (date === null || !column().hasMilliseconds) return noTime(value)
-  if (isOddTime(time)) note('unit', `is read as ${date}, because other rows have milliseconds`)
+  if (!isPlain && isOddTime(time)) note('unit', `is read as ${date}, because other rows have milliseconds`)
+  else if (!isPlain || !isCoerced) note('time', `is read as milliseconds since 1970, which gives ${date}`)
   return { ok: true, value: time }
 }
 
