@@ -90,6 +90,8 @@ const closed: Record<string, Query> = {
   ownBranch: (team, owner) => ({ where: { or: [{ id: 'x' }, { team, owner }] } }),
   ownBranches: (team, owner) => ({ where: { team, or: [{ owner }, { id: { anyOf: [owner] } }] } }),
   besideConstant: (team, _, empty) => ({ where: { id: 'x', or: [{ team: empty }, { team }] } }),
+  besideEq: (team, _, empty) => ({ where: { id: 'x', or: [{ team: { eq: empty } }, { team }] } }),
+  eqBesideConstant: (team, _, empty) => ({ where: { id: 'x', or: [{ team: empty }, { team: { eq: team } }] } }),
   besideElement: (team, _, empty) => ({ where: { id: 'x', team: { anyOf: [team, empty] } } }),
   inAnotherOrder: (team, _, empty) => ({
     where: {
@@ -306,7 +308,11 @@ test('a rule fails on evidence or by the name, and warns once where neither deci
       (await look({ who, collections: read.collections, get: read.get.bind(read), put: () => {} } as never)) === 1
     return [name, { prefix: [name], allow: Object.assign(allow, { toString: () => `${look}` }) }]
   }
-  const write = Object.fromEntries(Object.entries(allLooks).map(([name, look]) => ruleOf(name, look)))
+  // A refusal where `undefined` matches nothing is the rule's own, so this one throws instead.
+  const absentSpelling = async (tx: Transaction) => (await allLooks.absentSpelling!(tx)) || never()
+  const write = Object.fromEntries(
+    Object.entries({ ...allLooks, absentSpelling }).map(([name, look]) => ruleOf(name, look)),
+  )
   const { host, errors } = await start({ write })
   const db = await host.as('app:eve', { claims: lookClaims })
   const outcomeOf = (name: string) => (Object.keys(looks) as Outcome[]).find(outcome => name in looks[outcome])!
@@ -403,6 +409,42 @@ test('the further run of a call also ends at its lookup if only the first run ha
   const { call } = await (await start({ calls: { remove } })).host.as('app:eve', { claims: { staff: null } })
   await expect(Object(call).remove()).rejects.toMatchObject({ reason: 'staff only' })
   expect(steps).toBe(0)
+})
+
+test.each<[string, (tx: Transaction, see: (where: object) => Promise<unknown>) => Promise<unknown>]>([
+  [
+    'before its last lookup',
+    async (tx, see) => {
+      await see({ or: [{ team: null }, { team: tx.who.claims.org }] })
+      await inTeam(tx, null)
+    },
+  ],
+  [
+    'in another branch',
+    ({ who: { claims } }, see) => (claims.org === null ? see({ team: null }) : see({ team: claims.org })),
+  ],
+  [
+    'in a loop that has a switch in another pass',
+    async (tx, see) => {
+      const { org } = tx.who.claims
+      for (const [id, team] of [
+        ['c', org],
+        ['x', undefined],
+      ])
+        await see({ id, or: [{ team: null }, { team }] })
+      await inTeam(tx, null)
+    },
+  ],
+])('the further run of a call finds nothing by dropping a claim %s', async (_, look) => {
+  const seen: unknown[] = []
+  const list = async (tx: Transaction) => {
+    await look(tx, async where => seen.push(...((await filesIn(tx).find!({ where })) as unknown[])))
+  }
+  const { host } = await start({ calls: { list } })
+  const theirs = { id: 'c', team: 'theirs' }
+  await filesIn(host.db).put!(theirs)
+  await Object((await host.as('app:eve', { claims: { org: null } })).call).list()
+  expect(seen).not.toContainEqual(theirs)
 })
 
 test('the further run of a call goes on until its last lookup in question', async () => {

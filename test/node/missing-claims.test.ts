@@ -74,7 +74,7 @@ test('each kind of lookup fails a write rule and a call, unless the user has the
 test.each<[string, Partial<Rules>]>([
   ['access', { access: (who, read) => isStaff(who, read).then(is => (is ? 'member' : 'guest')) }],
   ['read', { read: (who, read) => isStaff(who, read).then(is => (is ? ['open', 'pay'] : ['open'])) }],
-  ['presence', { presence: isStaff }],
+  ['presence', { presence: async (who, read) => (await isStaff(who, read)) || Object(who).no.such }],
 ])('the rule %s fails', async (name, rule) => {
   const errors: unknown[] = []
   const host = await testHost({ version: 1, collections, ...rule } as Rules, { onError: one => errors.push(one) })
@@ -277,6 +277,63 @@ test('a refusal without the condition stands, with its reason', async () => {
     ruleOf(async (who, read) => who.claims.role === 'clerk' || (await isFree(read, 'ada@example.org')) || 'taken'),
   )
   await expect(db.put('a', 1)).rejects.toMatchObject({ reason: 'taken' })
+})
+
+test('a refusal tells nothing of the documents that a lacking claim would find', async () => {
+  const { db } = await start(
+    ruleOf(async (who, read) => {
+      const [me] = (await staffIn(read).find({ where: { mail: who.claims.mail } })) as typeof stored
+      return me === undefined ? 'register first' : `${me.mail} is in debt`
+    }),
+  )
+  await expect(db.put('a', 1)).rejects.toMatchObject({ reason: 'register first' })
+})
+
+test.each([
+  ['each result', [true, false]],
+  ['only a match', [true]],
+])('a rule that caches %s of its lookup refuses a stranger each time', async (_, kept) => {
+  const cache = new Map<string, boolean>()
+  const allow: Allow = async (who, read) => {
+    const is = cache.get(who.id) ?? (await has(read, { id: 'ada', mail: who.claims.mail }))
+    if (kept.includes(is)) cache.set(who.id, is)
+    return is
+  }
+  for (const claims of [{}, { mail: null }]) {
+    cache.clear()
+    const { db } = await start(ruleOf(allow), claims)
+    await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    await expect(db.put('b', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  }
+})
+
+test('a rule fails if its further run does not meet the condition', async () => {
+  let cached: Promise<boolean> | undefined
+  const { db, errors } = await start(
+    ruleOf((who, read) => {
+      if (who.claims.role === 'clerk') return true
+      cached ??= isFree(read, 'free')
+      return cached
+    }),
+  )
+  await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  expect(errors).toEqual([expect.stringContaining('leave out a condition')])
+})
+
+test('a further run meets its condition also if only the first run has waited', async () => {
+  const cache: { settings?: object } = {}
+  const { db } = await start(
+    ruleOf(async (who, read) => {
+      cache.settings ??= await Promise.resolve({})
+      return who.claims.role === 'clerk' || isFree(read, 'free')
+    }),
+  )
+  await db.put('a', 1)
+})
+
+test('a rule that clones its change after a switch keeps it', async () => {
+  const allow: Allow = async (_, read, change) => (await has(read, { id: undefined })) && !!structuredClone(change)
+  await (await start(ruleOf(allow), { name: 'Eve' })).db.put('a', 1)
 })
 
 test('access and read keep what each reading grants', async () => {

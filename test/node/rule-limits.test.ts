@@ -10,6 +10,7 @@ import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { encodeRange } from '../../src/core-ports/encoding/range.ts'
 import { Replay } from '../../src/sync/rules/replay.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
+import { type Write, WriteRules } from '../../src/sync/rules/write-rules.ts'
 
 const collections = {
   loans: collection({
@@ -282,6 +283,31 @@ describe('a tree whose nodes need their parents', () => {
   test('is refused if it has a cycle, which no order deletes', async () => {
     expect(await deletes([null, 0, 4, 2, 3])).toBe(false)
   })
+})
+
+test('a refusal says that the search for an order has run out of time, and names the remedies', async () => {
+  let [nowMs, runs] = [0, 0]
+  const allow: WriteRule['allow'] = async (_, __, read) => {
+    read.scan({})
+    return ++runs <= 50 || runs % 7 !== 0 || 'no'
+  }
+  const rules = new WriteRules({
+    rules: { version: 1, write: { keys: { prefix: [], allow } } },
+    limits: { ruleMs: 10, ruleReads: 100 },
+    clock: { now: () => nowMs, after: () => () => {} },
+  } as never)
+  const tx = { scan() {}, change() {}, assertOpen() {}, reads: {} } as never
+  const write: Write = {
+    who: { id: 'ada', claims: {} } as never,
+    ops: upTo(50).map(id => ({ type: 'delete', key: encodeKey(id) })),
+    state: tx,
+    pause: async () => void nowMs++,
+    dryRun: work => work(tx),
+  }
+  const documents = { changes: [], validated: [], assertMigrated() {}, validate() {} }
+  await expect(rules.check(write, documents as never, undefined as never)).rejects.toThrow(
+    /rule "keys": no .*run out of time.*change\.all.*smaller writes/,
+  )
 })
 
 test('the search for an order ends with the time of the rule, and the refusal stands', async () => {

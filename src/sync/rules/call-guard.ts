@@ -1,6 +1,7 @@
 /**
  * U17 for a call. Its code may reach the outside world, so it never runs with an invented claim. It
  * has at most one further run, without the empty claims, which ends at the last lookup in question.
+ * It ends earlier at a lookup that would drop a condition, and so find other users' data.
  */
 import type { Who } from '../../api/types.ts'
 import { assert } from '../../base/assert.ts'
@@ -16,7 +17,7 @@ import {
 import { ClaimWatch } from './claim-watch.ts'
 import { suspectsIn, withEmpty } from './empty-claims.ts'
 import { Lookups, type SeenLookup } from './lookups.ts'
-import { isNamed } from './operands.ts'
+import { isNamed, type Operand } from './operands.ts'
 
 interface Call<T> {
   /** Names the function for the operator. */
@@ -33,6 +34,8 @@ interface Made {
   readonly source: string
   /** Its open operands that are `null` or `''`, if the run had read such a claim by then. */
   readonly empties: readonly unknown[]
+  /** The places of its `undefined` operands. */
+  readonly dropped: readonly string[]
 }
 
 /** @throws What the call throws, and TypeError for U17, even if the call has caught that. */
@@ -44,7 +47,7 @@ export function guardedCall<T>(host: GuardHost, who: Who, call: Call<T>): Promis
   const judge = ({ lookup, source, operands }: SeenLookup) => {
     if (watch.mayReadEmpty) {
       const open = collects() ? operands.flatMap(({ isOpen, value }) => (isOpen ? [value] : [])) : []
-      made.push({ source, empties: [null, ''].filter(empty => open.includes(empty)) })
+      made.push({ source, empties: [null, ''].filter(empty => open.includes(empty)), dropped: droppedIn(operands) })
     }
     // A write by query refuses an `undefined` itself.
     if ('isWrite' in lookup) return lookup
@@ -64,7 +67,10 @@ export function guardedCall<T>(host: GuardHost, who: Who, call: Call<T>): Promis
     if (suspects.length === 0) return
     const last = made.findLastIndex(({ empties }) => empties.some(empty => watch.empty.has(empty)))
     assert(last >= 0, 'a lookup in question has been made')
-    const absent = new Lookups(host, who.id, { judge: endingAt(made.slice(0, last + 1)) })
+    const ends = [endingAt(made.slice(0, last + 1)), droppingMoreThan(made)]
+    const absent = new Lookups(host, who.id, {
+      judge: seen => (ends.map(isEnd => isEnd(seen)).includes(true) ? undefined : seen.lookup),
+    })
     const claims = () => withEmpty(who.claims, '', (name, one) => (watch.empty.get(one)?.has(name) ? undefined : one))
     await withFurtherRuns(host, async run => {
       await run(async () => call.again({ ...who, claims: claims() as Who['claims'] }, absent))
@@ -80,5 +86,22 @@ export function guardedCall<T>(host: GuardHost, who: Who, call: Call<T>): Promis
 function endingAt(made: readonly Made[]) {
   const isLast = ({ source }: Pick<Made, 'source'>): boolean => mayBeSameSite(source, made.at(-1)!.source)
   let left = made.filter(isLast).length
-  return (seen: SeenLookup) => (isLast(seen) && --left <= 0 ? undefined : seen.lookup)
+  return (seen: SeenLookup) => isLast(seen) && --left <= 0
 }
+
+/** Ends a run at a lookup with an `undefined` that the real run lacked in the same pass there. */
+function droppingMoreThan(made: readonly Made[]) {
+  const passes = new Map<string, Made[]>()
+  return ({ source, operands }: SeenLookup): boolean => {
+    if (!passes.has(source))
+      passes.set(
+        source,
+        made.filter(one => mayBeSameSite(one.source, source)),
+      )
+    const real = passes.get(source)!.shift()
+    return droppedIn(operands).some(at => !real?.dropped.includes(at))
+  }
+}
+
+const droppedIn = (operands: readonly Operand[]): string[] =>
+  operands.flatMap(({ at, value }) => (value === undefined ? at : []))

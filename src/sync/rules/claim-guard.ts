@@ -68,6 +68,12 @@ export const undefinedCondition = (cause: string, options?: ErrorOptions): TypeE
 export const warnOfUndefined = (host: RulesHost, what: string, cause: string): void =>
   warnOfLookup(host, what, cause, `Check the value first, and ${leaveOut}.`)
 
+/** The condition may be a switch, and then the operator must learn why the rule refuses. */
+export function warnOfRefusal(host: RulesHost, what: string, cause: string): void {
+  const advice = `That condition has matched nothing. Check the claim first, and ${leaveOut}.`
+  warnOnce(host, `${what} has refused a user while ${cause}. ${advice}`, what + advice)
+}
+
 /** @throws TypeError if the suspicion is sure, which only the operator sees. */
 export function actOn(host: RulesHost, what: string, { cause, literal, isSure }: Suspicion): void {
   const ifMeant = `If you mean those documents, write ?? ${literal} behind the claim, and let each schema of the claims accept undefined for it`

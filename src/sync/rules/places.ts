@@ -1,5 +1,6 @@
 /** The open operands of one run by their place, so that two runs can be compared (U17). */
 import { keyText } from '../../base/key-map.ts'
+import type { Fields } from '../../collections/format/layout.ts'
 import { encoded, isRecord } from '../../collections/format/values.ts'
 import { type Alternative, isEmpty, type Operand } from './operands.ts'
 
@@ -34,18 +35,31 @@ export class Places extends Map<string, Placed[]> {
    * other run also has is a constant. An equal one beside it finds nothing more, so neither counts.
    */
   isLostIn(other: Places, place: string, empty: unknown): boolean {
-    const at = (places: Places): readonly Placed[] => places.get(place)?.filter(({ value }) => value === empty) ?? []
-    const [before, after] = [at(this), at(other)]
-    const kept = listsByText(after)
+    const at = (places: Places, one = place): readonly Placed[] =>
+      places.get(one)?.filter(({ value }) => value === empty) ?? []
+    // The constant may be written with `eq` and the claim without it, or the other way round.
+    const plain = place.replace('.eq of ', ' of ')
+    const listsIn = (places: Places) =>
+      listsByText([...at(places, plain), ...at(places, plain.replace(' of ', '.eq of '))])
+    const kept = listsIn(other)
     const constants = new Set<string | undefined>()
-    for (const [text, { size }] of listsByText(before)) if (size <= (kept.get(text)?.size ?? 0)) constants.add(text)
+    for (const [text, { size }] of listsIn(this)) if (size <= (kept.get(text)?.size ?? 0)) constants.add(text)
     const rest = (operands: readonly Placed[]): number => operands.filter(({ text }) => !constants.has(text)).length
-    return rest(after) < rest(before)
+    return rest(at(other)) < rest(at(this))
   }
 }
 
+/** `{ eq: x }` is the same test as `x`. */
+function withoutEq(test: unknown): unknown {
+  return isRecord(test) && `${Object.keys(test)}` === 'eq' && !isRecord(test['eq']) ? test['eq'] : test
+}
+
 function textOf({ value }: Alternative): string | undefined {
-  const bytes = encoded(isRecord(value) ? Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)) : value)
+  const testsIn = (where: Fields) =>
+    Object.keys(where)
+      .sort()
+      .map(name => [name, withoutEq(where[name])])
+  const bytes = encoded(isRecord(value) ? testsIn(value) : value)
   return bytes && keyText(bytes)
 }
 

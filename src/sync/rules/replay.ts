@@ -42,6 +42,8 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
   private readonly host: ReplayHost<Refusal>
   /** The steps whose rule has queried what another step changes. */
   private readonly outdated: ReadonlySet<number>
+  /** The search has ended at a limit of time or of reads, so an order may exist. */
+  hasGivenUp = false
 
   constructor(steps: readonly Step[], host: ReplayHost<Refusal>) {
     this.steps = steps
@@ -102,6 +104,7 @@ export class Replay<Refusal extends { readonly reason: string | undefined }> {
     } catch (error) {
       // At a limit of time or of reads the search ends, and the rule's own refusal stands.
       if (!(error instanceof ForGuest)) throw error
+      this.hasGivenUp = true
     }
     return refused.size === 0
   }

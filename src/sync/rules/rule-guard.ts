@@ -5,7 +5,7 @@ import { ClaimWatch } from './claim-watch.ts'
 import { type Probe, suspectsIn } from './empty-claims.ts'
 import { inTime } from './in-time.ts'
 import { Lookups, type SeenLookup } from './lookups.ts'
-import { type Reading, undefinedIn, withClosed } from './undefined-conditions.ts'
+import { isAmong, type Reading, undefinedIn, withClosed } from './undefined-conditions.ts'
 
 /** @param clonesChange A write rule must get a change that `structuredClone` accepts. */
 export type RuleCode = (who: Who, lookups: Lookups, clonesChange: boolean) => Promise<unknown>
@@ -15,8 +15,7 @@ interface Rule {
   readonly what: string
   /** The app's function, for its source text. */
   readonly source: unknown
-  /** The `undefined` conditions that match nothing in this reading. */
-  readonly closed: ReadonlySet<string>
+  readonly reading: Reading
   readonly code: RuleCode
   /** As `code`, but what it reads does not count. */
   readonly again: RuleCode
@@ -30,12 +29,13 @@ interface Cloned {
 
 /**
  * `structuredClone` refuses the proxies that notice a copy, and does not say which one. A plain
- * argument counts as copied, so the rule keeps each proxy that it can.
+ * argument counts as copied, so the rule keeps each proxy that it can. Plain claims come later,
+ * because they put each `undefined` condition in doubt, and a refusal is final.
  */
 const attempts: readonly Cloned[] = [
   { claims: false, change: false },
-  { claims: true, change: false },
   { claims: false, change: true },
+  { claims: true, change: false },
   { claims: true, change: true },
 ]
 
@@ -43,7 +43,7 @@ const attempts: readonly Cloned[] = [
 const probesMax = 32
 
 /** @throws What the rule throws, TypeError for U17, and ForGuest if it is slow. */
-export async function guardedRule(host: GuardHost, who: Who, rule: Rule, attempt = 0): Promise<Reading> {
+export async function guardedRule(host: GuardHost, who: Who, rule: Rule, attempt = 0): Promise<unknown> {
   try {
     return await attempted(host, who, rule, attempts[attempt]!)
   } catch (error) {
@@ -52,18 +52,22 @@ export async function guardedRule(host: GuardHost, who: Who, rule: Rule, attempt
   }
 }
 
-async function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promise<Reading> {
-  const { what, closed } = rule
+async function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promise<unknown> {
+  const { what, reading } = rule
   const watch = new ClaimWatch(who, cloned.claims ? 'cloning rule' : 'rule')
-  const doubts = new Map<string, string>()
+  const dropped = new Set<string>()
+  /** A run with other claims drops no further condition either, because the rule may cache. */
+  const asRead = (seen: SeenLookup) => withClosed(seen, name => !dropped.has(name))
   const judge = (seen: SeenLookup) => {
     for (const { name, at } of undefinedIn(seen)) {
       const claim = [...watch.lacking].at(-1)
       const why = claim === undefined ? watch.unseen : `the user lacks the claim "${claim}"`
       if (why === undefined) warnOfUndefined(host, what, `${at} is undefined`)
-      else doubts.set(name, `${at} is undefined, and ${why}`)
+      else reading.doubts.set(name, `${at} is undefined, and ${why}`)
+      if (why === undefined || isAmong(reading.dropped, name)) dropped.add(name)
+      else dropped.delete(name)
     }
-    return withClosed(seen, closed)
+    return asRead(seen)
   }
   const lookups = new Lookups(host, who.id, {
     collects: () => watch.empty.size > 0,
@@ -78,7 +82,7 @@ async function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned):
       for (const one of suspects) {
         let left = probesMax
         const probe: Probe = async claims => {
-          const other = new Lookups(host, who.id, { judge: seen => withClosed(seen, closed) })
+          const other = new Lookups(host, who.id, { judge: asRead })
           const code = async () => rule.again({ ...who, claims: claims() as Who['claims'] }, other, cloned.change)
           return { places: other.places, hasReturned: left-- > 0 && (await run(code)) }
         }
@@ -88,5 +92,5 @@ async function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned):
     })
   }
   const run = () => inTime(host.clock, host.limits.ruleMs, what, () => rule.code(watch.who, lookups, cloned.change))
-  return { result: await checkedAfter(run, check), doubts }
+  return checkedAfter(run, check)
 }

@@ -71,10 +71,10 @@ export class RuleReader implements RuleState {
         return startOfCallSite(() => code(user, reader as this, clonesChange))
       }
     const again = codeWith(() => this.another())
-    return inEachReading(host, what, grants, async closed => {
-      const reader = closed.size === 0 ? this : this.another()
+    return inEachReading(host, what, grants, async reading => {
+      const reader = reading.dropped.length === 0 ? this : this.another()
       try {
-        return await guardedRule(host, who, { what, source, closed, code: codeWith(() => reader), again })
+        return await guardedRule(host, who, { what, source, reading, code: codeWith(() => reader), again })
       } finally {
         if (reader !== this) this.adopt(reader)
       }

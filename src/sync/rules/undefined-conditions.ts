@@ -5,11 +5,15 @@
  *
  * A rule may have both kinds, such as a lookup of staff by a claim and then an overlap check with
  * `not: before?.id`. So each combination runs, and not only the two uniform ones.
+ *
+ * The reading in which all of them match nothing runs first, and its refusal is final. So a rule
+ * that refuses a stranger sees no other user's data, which it could cache or put into its reason.
  */
 import { isSame, valueAt, withValueAt } from '../../collections/format/values.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
 import { limited } from '../protocol/errors.ts'
-import { isUndecided, undefinedCondition, warnOfUndefined } from './claim-guard.ts'
+import { mayBeSameSite } from './call-site.ts'
+import { isUndecided, undefinedCondition, warnOfRefusal, warnOfUndefined } from './claim-guard.ts'
 import type { SeenLookup } from './lookups.ts'
 import type { Alternative } from './operands.ts'
 import type { RulesHost } from './rules.ts'
@@ -17,12 +21,16 @@ import type { RulesHost } from './rules.ts'
 /** Lists the permissions in the result of a rule. A refusal has none. */
 export type Grants = (result: unknown) => readonly unknown[]
 
-/** The outcome of one run. */
+/** One run of a rule. */
 export interface Reading {
-  readonly result: unknown
-  /** Why each condition is in doubt, by its name. */
-  readonly doubts: ReadonlyMap<string, string>
+  /** The conditions that it drops. Each other one that is in doubt matches nothing. */
+  readonly dropped: readonly string[]
+  /** The run notes here why each condition is in doubt, by its name. */
+  readonly doubts: Map<string, string>
 }
+
+export const isAmong = (names: Iterable<string>, name: string): boolean =>
+  [...names].some(one => mayBeSameSite(one, name))
 
 /** The `undefined` operands that must all match: in a whole lookup, or in one alternative of it. */
 interface Condition {
@@ -37,39 +45,56 @@ interface Condition {
 const readingsMax = 32
 
 /**
- * Returns the result of the reading that drops all conditions, unless another one grants less.
- * @param run Runs the rule, with these conditions matching nothing.
- * @throws What the first run throws, TypeError for U17, and ForGuest if the rule is slow.
+ * Returns the first refusal, or else the result of the reading that drops all conditions.
+ * @throws What the rule throws, TypeError for U17, and ForGuest if the rule is slow.
  */
 export async function inEachReading(
   host: RulesHost,
   what: string,
   grants: Grants,
-  run: (closed: ReadonlySet<string>) => Promise<Reading>,
+  run: (reading: Reading) => Promise<unknown>,
 ): Promise<unknown> {
-  const first = await run(new Set())
+  const resultOf = (reading: Reading): Promise<unknown> =>
+    run(reading).catch((error: unknown) => {
+      const [why] = reading.doubts.values()
+      throw why === undefined || isUndecided(error) ? error : undefinedCondition(why, { cause: error })
+    })
+  const first: Reading = { dropped: [], doubts: new Map() }
+  const closed = await resultOf(first)
   const [cause] = first.doubts.values()
-  if (cause === undefined) return first.result
-  const granted = grants(first.result)
-  const endMs = host.clock.now() + 2 * host.limits.ruleMs
-  let readings = 1
-
-  /** Closes each condition that has no reading yet. A run may meet conditions that others skip. */
-  async function vary({ doubts }: Reading, closed: readonly string[], known: readonly string[]): Promise<void> {
-    const fresh = [...doubts].filter(([name]) => !known.includes(name))
-    for (const [i, [name, why]] of fresh.entries()) {
-      if (++readings > readingsMax) throw undefinedCondition(why)
-      if (host.clock.now() > endMs) throw limited('ruleMs', `${what} takes too long to run again because ${why}`)
-      const reading = await run(new Set([...closed, name])).catch((error: unknown) => {
-        throw isUndecided(error) ? error : undefinedCondition(why, { cause: error })
-      })
-      if (!isPartOf(granted, grants(reading.result))) throw undefinedCondition(why)
-      await vary(reading, [...closed, name], [...known, ...fresh.slice(0, i + 1).map(([one]) => one)])
-    }
+  if (cause === undefined) return closed
+  if (grants(closed).length === 0) {
+    warnOfRefusal(host, what, cause)
+    return closed
   }
-  if (granted.length > 0) await vary(first, [], [])
+  const endMs = host.clock.now() + 2 * host.limits.ruleMs
+  const results = [closed]
+  let open = closed
+
+  /**
+   * Drops each condition that has no reading yet. A run may meet conditions that others skip.
+   * Returns false at a refusal.
+   */
+  async function vary({ dropped, doubts }: Reading, known: readonly string[]): Promise<boolean> {
+    const fresh = [...doubts].filter(([name]) => !isAmong(known, name))
+    for (const [i, [name, why]] of fresh.entries()) {
+      if (results.length === readingsMax) throw undefinedCondition(why)
+      if (host.clock.now() > endMs) throw limited('ruleMs', `${what} takes too long to run again because ${why}`)
+      const reading: Reading = { dropped: [...dropped, name], doubts: new Map() }
+      const result = await resultOf(reading)
+      // A run that has the lookup's result from a cache confirms nothing.
+      if (!isAmong(reading.doubts.keys(), name)) throw undefinedCondition(why)
+      results.push(result)
+      if (grants(result).length === 0) return false
+      if ([...reading.doubts.keys()].every(one => isAmong(reading.dropped, one))) open = result
+      if (!(await vary(reading, [...known, ...fresh.slice(0, i + 1).map(([one]) => one)]))) return false
+    }
+    return true
+  }
+  const verdict = (await vary(first, [])) ? open : results.at(-1)
+  if (!results.every(one => isPartOf(grants(verdict), grants(one)))) throw undefinedCondition(cause)
   warnOfUndefined(host, what, cause)
-  return first.result
+  return verdict
 }
 
 /** Two runs list their permissions in the same order, and a guest may have thousands. */
@@ -87,9 +112,9 @@ export function undefinedIn({ source, operands }: SeenLookup): Condition[] {
 }
 
 /** The lookup in which these conditions match nothing. Undefined if it then matches nothing. */
-export function withClosed(seen: SeenLookup, closed: ReadonlySet<string>): Lookup | undefined {
+export function withClosed(seen: SeenLookup, isClosed: (name: string) => boolean): Lookup | undefined {
   const { lookup } = seen
-  const conditions = closed.size === 0 ? [] : undefinedIn(seen).filter(({ name }) => closed.has(name))
+  const conditions = undefinedIn(seen).filter(({ name }) => isClosed(name))
   if (conditions.length === 0) return lookup
   const alternatives = conditions.flatMap(({ alternative }) => alternative ?? [])
   if ('total' in lookup || alternatives.length < conditions.length) return undefined

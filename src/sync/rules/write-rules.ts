@@ -104,6 +104,8 @@ const failed = Symbol('failed')
 
 const replayAdvice =
   '; it refuses this only after other operations of the same write. If they are valid together, let the rule read change.all before it copies its change'
+const searchAdvice =
+  '; the host has run out of time or reads while it looked for an order in which the operations pass. Let the rule read change.all before it copies its change, or make smaller writes'
 
 export class WriteRules {
   private readonly rules: readonly Named[]
@@ -149,8 +151,8 @@ export class WriteRules {
     for (const i of again) assertAllowed((await run(i)).verdict)
     await this.checkReferences(documents, rights)
     if (all.length < 2) return
-    for (const refusal of (await this.replay(write, all, decisions, documents.validated)).values())
-      assertAllowed(refusal, write.isMember, replayAdvice)
+    const { refusals, advice } = await this.replay(write, all, decisions, documents.validated)
+    for (const refusal of refusals.values()) assertAllowed(refusal, write.isMember, advice)
   }
 
   /** Returns the refusals of U16. A rule that looks at `change.all` adds the operations itself. */
@@ -159,7 +161,7 @@ export class WriteRules {
     all: Change['all'],
     decisions: readonly Decision[],
     documents: readonly ReplayedOp[],
-  ): Promise<ReadonlyMap<number, Decision>> {
+  ): Promise<{ readonly refusals: ReadonlyMap<number, Decision>; readonly advice: string }> {
     const adding = new Set(decisions.filter(({ seen }) => seen?.all).map(({ rule }) => rule))
     const steps = [...write.ops.map(row => ({ row })), ...documents].map((op, i): Step => {
       const { allowed, collection, rule, seen } = decisions[i]!
@@ -195,7 +197,7 @@ export class WriteRules {
     const [first] = refusals.values()
     if (first?.crash !== undefined) this.host.report(first.crash)
     if (first === undefined) for (const i of replay.unchecked()) this.warnOfGet(decisions[i]!.rule!)
-    return refusals
+    return { refusals, advice: replay.hasGivenUp ? searchAdvice : replayAdvice }
   }
 
   private warnOfAfter(rule: string): void {
@@ -237,7 +239,7 @@ export class WriteRules {
     const reader = this.readerOf(write, all)
     const decisions: Decision[] = []
     for (const i of all.keys()) decisions.push(await this.verdictOn(write, all, i, reader))
-    for (const [i, refusal] of await this.replay(write, all, decisions, [])) decisions[i] = refusal
+    for (const [i, refusal] of (await this.replay(write, all, decisions, [])).refusals) decisions[i] = refusal
     return decisions.map(({ returned: _, seen: __, crash: ___, ...verdict }) => verdict)
   }
 
