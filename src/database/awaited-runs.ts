@@ -8,7 +8,11 @@ import type { Data } from '../core-ports/ports.ts'
 
 interface Run {
   readonly fn: object
-  readonly reads: { readonly unanswered: number }
+  readonly reads: {
+    readonly unanswered: number
+    /** Gives the run up. Its function runs again after `until`. */
+    postpone?(until: Promise<void>): void
+  }
   /** When the run was last found to stall. */
   stalledMs?: number
 }
@@ -58,6 +62,11 @@ export class AwaitedRuns {
       for (const run of this.runs) this.watch(run, resolve)
     })
     return this.stall
+  }
+
+  /** For a caller that waits for `until`, which needs the screen to go on. */
+  postponeStalled(until: Promise<void>): void {
+    for (const run of this.runs) this.watch(run, () => run.reads.postpone?.(until))
   }
 
   private watch(run: Run, onStall: () => void): void {

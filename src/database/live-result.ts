@@ -75,6 +75,8 @@ export interface ResultScripts {
   lack(result: LiveResult, loading: Promise<void>): unknown
   /** Resolves when that later read is shown. Undefined unless the result awaits a script. */
   untilRead(result: LiveResult): Promise<void> | undefined
+  /** A caller waits for the first value of this result. It may be a live function. */
+  onAwaited(result: LiveResult): void
 }
 
 /** What a result asks of its registry. */
@@ -120,13 +122,10 @@ export class LiveResult extends Handle implements Live<unknown> {
 
   get ready(): Promise<unknown> {
     const promise = this.whenCurrent()
+    if (this.isPending) this.scripts?.onAwaited(this)
     if (!this.isReady) return promise
-    // React's `use` reads these fields, so a component keeps its content while the promise waits.
-    const { value, error } = this
-    return Object.assign(
-      promise,
-      isLasting(error) ? { status: 'rejected', reason: error } : { status: 'fulfilled', value },
-    )
+    // A component keeps its content while the promise waits.
+    return isLasting(this.error) ? markRejected(promise, this.error) : markFulfilled(promise, this.value)
   }
 
   private whenCurrent(): Promise<unknown> {
@@ -140,7 +139,7 @@ export class LiveResult extends Handle implements Live<unknown> {
     if (stall === undefined) return current
     if (this.early?.of[0] !== current || this.early.of[1] !== stall) {
       this.early = { of: [current, stall], promise: Promise.race([current, stall.then(() => this.outcome())]) }
-      this.early.promise.catch(() => {})
+      markWhenSettled(this.early.promise)
     }
     return this.early.promise
   }
@@ -159,6 +158,7 @@ export class LiveResult extends Handle implements Live<unknown> {
       return outcome
     })
     promise.catch(end)
+    markWhenSettled(promise)
     this.next = { after, promise }
     return promise
   }
@@ -207,7 +207,7 @@ export class LiveResult extends Handle implements Live<unknown> {
   }
 
   /** As in `ReadSource`, for the reads of this result. */
-  readonly lackScript = (loading: Promise<void>): unknown => this.scripts!.lack(this, loading)
+  readonly lackScript = (loading: Promise<void>): Promise<never> => Promise.reject(this.scripts!.lack(this, loading))
 
   get isReady(): boolean {
     return this.first.state === 'resolved'
@@ -248,6 +248,19 @@ export class LiveResult extends Handle implements Live<unknown> {
     this.next = undefined
     this.early = undefined
   }
+}
+
+// React's `use` reads these fields instead of waiting for the promise.
+const markFulfilled = (promise: Promise<unknown>, value: unknown) =>
+  Object.assign(promise, { status: 'fulfilled', value })
+const markRejected = (promise: Promise<unknown>, reason: unknown) =>
+  Object.assign(promise, { status: 'rejected', reason })
+
+function markWhenSettled(promise: Promise<unknown>): void {
+  promise.then(
+    value => void markFulfilled(promise, value),
+    reason => void markRejected(promise, reason),
+  )
 }
 
 /** After such an error, a result keeps nothing of what it has read. */

@@ -74,8 +74,8 @@ export interface ReadSource {
   readonly hasLoaded?: Data['hasLoaded']
   readonly isPartial?: CoreSnapshot['isPartial']
   readonly fallback?: ReadFallback | undefined
-  /** For a source that must not wait for a script. Returns the error that ends the read. */
-  readonly lackScript?: ((loading: Promise<void>) => unknown) | undefined
+  /** For a source that must not wait for a script. The read goes no further. */
+  readonly lackScript?: ((loading: Promise<void>) => Promise<never>) | undefined
   /** The error for all further reads; undefined while reads are possible. */
   ended(): HarmonyError | undefined
   /** @param lock The lock to take before reading. */

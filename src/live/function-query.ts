@@ -94,6 +94,7 @@ export class FunctionQuery implements LiveQuery {
         cancel()
         resolve(outcome)
       }
+      state.onGivenUp = () => end({ value: undefined })
       Promise.resolve()
         .then(run)
         .then(

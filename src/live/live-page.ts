@@ -87,7 +87,7 @@ class Page implements LivePage, FramedPage {
     this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
     this.runs = host.frames?.runs ?? new AwaitedRuns(host.core.clock)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
-    this.scripts = new ScriptWaits(timeoutClock(host.core.clock), result => {
+    this.scripts = new ScriptWaits(timeoutClock(host.core.clock), this.runs, result => {
       const query = this.queries.get(result)
       if (query === undefined) this.scripts.forget(result)
       else this.readSoon([query])

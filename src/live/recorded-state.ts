@@ -14,6 +14,8 @@ import { coveredBy } from '../database/transaction/merged-page.ts'
 
 const noConsistency = 'live functions take no consistency: they read one snapshot. Leave that option out'
 
+const never = (): Promise<never> => new Promise(() => {})
+
 export class RecordedState extends ReadableSource implements LiveState {
   readonly ranges: ByteRange[] = []
   readonly hasLoaded: Data['hasLoaded']
@@ -28,7 +30,10 @@ export class RecordedState extends ReadableSource implements LiveState {
   private readonly core: Data
   private readonly documents: LiveHost['documents']
   private readonly snapshot: string
-  private isOver = false
+  /** Called when the run is given up for a script. */
+  onGivenUp = (): void => {}
+  /** `given up`: reads get no answer, as the error of one that is not awaited is unhandled. */
+  private phase: 'running' | 'returned' | 'given up' = 'running'
   private readers: CollectionReaders<NoNames> | undefined
 
   constructor(
@@ -40,13 +45,7 @@ export class RecordedState extends ReadableSource implements LiveState {
     this.core = core
     this.documents = documents
     this.snapshot = snapshot.name
-    this.lackScript =
-      lackScript &&
-      (loading => {
-        const error = lackScript(loading)
-        this.hasMissed ||= isCacheMiss(error)
-        return error
-      })
+    this.lackScript = lackScript && (loading => lackScript(loading).catch(error => this.giveUpAt(error)))
     this.hasLoaded = core.hasLoaded
     this.isPartial = snapshot.isPartial
   }
@@ -58,11 +57,24 @@ export class RecordedState extends ReadableSource implements LiveState {
 
   /** Later reads fail. */
   end(): void {
-    this.isOver = true
+    if (this.phase === 'running') this.phase = 'returned'
+  }
+
+  /** As in `AwaitedRuns.begin`. */
+  postpone(until: Promise<void>): void {
+    this.lackScript?.(until).catch(() => {})
+  }
+
+  private giveUpAt(error: unknown): Promise<never> {
+    if (!isCacheMiss(error)) throw error
+    this.hasMissed = true
+    this.phase = 'given up'
+    this.onGivenUp()
+    return never()
   }
 
   ended(): HarmonyError | undefined {
-    if (!this.isOver) return undefined
+    if (this.phase !== 'returned') return undefined
     return new HarmonyError(
       'CLOSED',
       'this live function has returned, so it can no longer read; await what it reads before it returns',
@@ -94,11 +106,17 @@ export class RecordedState extends ReadableSource implements LiveState {
     return page
   }
 
+  private isGivenUp(): boolean {
+    return this.phase === 'given up'
+  }
+
   private async watched<T>(read: () => T | Promise<T>): Promise<T> {
+    if (this.isGivenUp()) return never()
     this.unanswered++
     try {
       return await read()
     } catch (error) {
+      if (this.isGivenUp()) return never()
       this.hasMissed ||= isCacheMiss(error)
       this.isLost ||= isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || isHarmonyError(error, 'CLOSED')
       throw error

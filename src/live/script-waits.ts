@@ -6,6 +6,7 @@
 
 import { scriptMiss } from '../core-ports/cache-miss.ts'
 import { endsWithin } from '../core-ports/pause.ts'
+import type { AwaitedRuns } from '../database/awaited-runs.ts'
 import type { LiveResult, ResultScripts } from '../database/live-result.ts'
 import type { Clock } from '../platform.ts'
 
@@ -21,30 +22,37 @@ interface Wait {
 
 export class ScriptWaits implements ResultScripts {
   private readonly clock: Pick<Clock, 'now' | 'after'>
+  private readonly runs: AwaitedRuns
   private readonly readAgain: (result: LiveResult) => void
   private readonly waits = new Map<LiveResult, Wait>()
   /** Once a load has failed for a result, its reads get that error until the script is there. */
-  private readonly failures = new WeakMap<LiveResult, unknown>()
+  private readonly failures = new Map<LiveResult, unknown>()
   private patientUntilMs: number | undefined
 
-  constructor(clock: Pick<Clock, 'now' | 'after'>, readAgain: (result: LiveResult) => void) {
+  constructor(clock: Pick<Clock, 'now' | 'after'>, runs: AwaitedRuns, readAgain: (result: LiveResult) => void) {
     this.clock = clock
+    this.runs = runs
     this.readAgain = readAgain
   }
 
   lack(result: LiveResult, loading: Promise<void>): unknown {
     if (this.failures.has(result)) {
-      // A function may have caught the error, so no retry is planned for it.
-      loading.then(() => this.readAgain(result), ignore)
+      loading.then(() => this.readFailed(), ignore)
       return this.failures.get(result)
     }
-    const wait = this.waits.get(result) ?? this.begin(result, loading)
+    const wait = this.waits.get(result) ?? this.begin(result)
     wait.phase = 'lacking'
+    void loading.catch(error => void this.failures.set(result, error)).then(() => this.readAgain(result))
     return scriptMiss()
   }
 
   untilRead(result: LiveResult): Promise<void> | undefined {
     return this.waits.get(result)?.read
+  }
+
+  onAwaited(result: LiveResult): void {
+    const read = this.untilRead(result)
+    if (read !== undefined) this.runs.postponeStalled(read)
   }
 
   /** What an awaited write waits for, after the other results show it. */
@@ -61,15 +69,27 @@ export class ScriptWaits implements ResultScripts {
   }
 
   onShown(result: LiveResult): void {
-    if (this.waits.get(result)?.phase === 'reading') this.forget(result)
+    if (this.waits.get(result)?.phase === 'reading') this.endWait(result)
   }
 
   forget(result: LiveResult): void {
+    this.failures.delete(result)
+    this.endWait(result)
+  }
+
+  /** A function may have caught the load's error, so no retry is planned for it. */
+  private readFailed(): void {
+    const results = [...this.failures.keys()]
+    this.failures.clear()
+    for (const result of results) this.readAgain(result)
+  }
+
+  private endWait(result: LiveResult): void {
     this.waits.get(result)?.end()
     this.waits.delete(result)
   }
 
-  private begin(result: LiveResult, loading: Promise<void>): Wait {
+  private begin(result: LiveResult): Wait {
     let end = ignore
     const read = new Promise<void>(resolve => {
       end = resolve
@@ -77,7 +97,6 @@ export class ScriptWaits implements ResultScripts {
     const wait: Wait = { phase: 'lacking', read, end }
     this.waits.set(result, wait)
     this.patientUntilMs ??= this.clock.now() + patienceMs
-    void loading.catch(error => void this.failures.set(result, error)).then(() => this.readAgain(result))
     return wait
   }
 }

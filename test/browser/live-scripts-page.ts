@@ -45,6 +45,25 @@ export async function sortAndAdd(): Promise<void> {
   readyOfSwitched.catch(() => {})
 }
 
+/** These functions get to the script in two less direct ways. */
+export async function sortIndirectly(): Promise<void> {
+  const list = db.collections.people.live(sorted)
+  list.subscribe(() => {})
+  // Returns after the round in which the list has found that it lacks the script.
+  await db.collections.people.put({ id: 'cy' })
+  results = {
+    plain: results['plain']!,
+    inTurn: db.live(['in turn'], async ({ collections: { people } }) => {
+      const [first, second] = [people.find(sorted), people.find({ ...sorted, limit: 0 })]
+      return [...(await second), ...(await first)]
+    }),
+    ofReady: db.live(['of ready'], async ({ collections: { people } }) =>
+      (await list.ready).slice(0, await people.count()),
+    ),
+  }
+  for (const result of Object.values(results)) result.subscribe(() => {})
+}
+
 export const draft = (id: string): Promise<unknown> => db.draft.people.insert({ id }).committed.then(() => {})
 
 const idsOf = (rows: readonly { id: string }[] | undefined): string => rows?.map(({ id }) => id).join(' ') ?? 'loading'

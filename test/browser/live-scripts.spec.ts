@@ -72,6 +72,26 @@ test('so do those of a guest', async ({ page }) => {
   }
 })
 
+test('a function may await its reads in turn, or the first value of a result that lacks the script', async ({
+  page,
+}) => {
+  const errors: Error[] = []
+  page.on('pageerror', error => errors.push(error))
+  await page.goto(server.url)
+  await call(page, 'start', true)
+  await call(page, 'draft', 'al')
+  const decide = await holdRequests(page)
+  await call(page, 'sortIndirectly')
+  await call(page, 'draft', 'di')
+  await expect
+    .poll(() => call(page, 'shown'))
+    .toEqual({ plain: 'Zoe ada al cy di', inTurn: 'loading', ofReady: 'loading' })
+  decide('continue')
+  const ids = 'ada al cy di Zoe'
+  await expect.poll(() => call(page, 'shown')).toMatchObject({ inTurn: ids, ofReady: ids })
+  expect(errors).toEqual([])
+})
+
 test('a function that no longer needs the script stops waiting for it', async ({ page }) => {
   await page.goto(server.url)
   await call(page, 'start', false)

@@ -30,8 +30,7 @@ export async function planIn(
   entry.next()
   const { catalog } = catalogs.take(entry)
   const loading = loadTextRules(textUseOf(definition, query))
-  if (loading !== undefined && source.lackScript !== undefined) throw source.lackScript(loading)
-  if (loading !== undefined) await loading
+  if (loading !== undefined) await (source.lackScript?.(loading) ?? loading)
   const collection = catalogs.collectionFor(catalog, definition)
   if (collection === undefined) {
     // Mistakes are reported even if there is nothing to find.

@@ -62,6 +62,7 @@ it('tells React the value on the screen, also while it waits for a draft', async
   const waiting = count.ready
   expect(waiting).toMatchObject({ status: 'fulfilled', value: 0 })
   expect(await waiting).toBe(1)
+  expect(waiting).toMatchObject({ status: 'fulfilled', value: 1 })
   expect(count.ready).toMatchObject({ status: 'fulfilled', value: 1 })
 })
 
