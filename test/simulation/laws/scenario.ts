@@ -8,7 +8,7 @@ import { appOf, releaseOf } from './draw/apps.ts'
 import { callFor } from './draw/calls.ts'
 import type { Case, Step } from './draw/cases.ts'
 import { Judge, type Law, lawOf, outcomeOf, Violation } from './judge.ts'
-import { type App, newName, nextApp, type Release } from './model/app.ts'
+import { type App, newName, nextApp, type Release, widened } from './model/app.ts'
 import { isOperator, namesTag, replacesObject } from './model/change.ts'
 import { type Call, Defaults, listOf, migrated, type State, type Verdict, verdictOn } from './model/collection.ts'
 import { mayCreate, type Pending, Queue } from './model/queue.ts'
@@ -62,9 +62,13 @@ class Scenario {
 
   async play(): Promise<void> {
     const { drawn, site } = this
-    await site.start(this.first)
+    const writer = drawn.areNewer ? { ...this.first, shape: widened(this.first.shape) } : this.first
+    this.state = { ...this.state, app: writer }
+    await site.start(writer)
     for (const seed of drawn.documents) await this.make(site.other, { method: 'insert', path: 'direct', seed })
     await this.compareStored('Effect')
+    if (drawn.areNewer) await site.deploy(this.first)
+    this.state = { ...this.state, app: this.first }
     await this.open(this.first)
     for (const step of drawn.online) await this.call(this.page.db, step)
     if (drawn.sender === 'older tab') await this.upgrade()

@@ -25,6 +25,7 @@ const fieldText = ({ name, shape, presence }: Field): string =>
   `${name}: ${shapeText(shape)}${presence === 'required' ? '' : `.${presence}`}`
 
 function shapeText(shape: Shape): string {
+  if (shape.catches) return `${shapeText({ ...shape, catches: false })}.catch`
   if (shape.type === 'tag') return textOf(shape.value)
   if ('of' in shape) return `${shape.type}(${shapeText(shape.of)})${'check' in shape ? `.${shape.check}` : ''}`
   if (shape.type !== 'object')

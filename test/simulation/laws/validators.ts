@@ -3,7 +3,7 @@ import { type Type, type } from 'arktype'
 import * as v from 'valibot'
 import { z } from 'zod'
 import type { App } from './model/app.ts'
-import { constantOf, type Field, isScalar, listLength, type Shape, variantsOf } from './model/schema.ts'
+import { choicesOf, constantOf, type Field, isScalar, listLength, type Shape, variantsOf } from './model/schema.ts'
 import { generated } from './model/values.ts'
 
 /** The source of generated defaults. As with a real clock, two readings in a row are equal. */
@@ -30,7 +30,10 @@ const entriesOf = <T>(fields: readonly Field[], build: (field: Field) => T): Rec
   Object.fromEntries(fields.map(field => [field.name, build(field)]))
 
 function withZod(shape: Shape, generator: Generator): z.ZodType {
+  if (shape.catches) return withZod({ ...shape, catches: false }, generator).catch(() => constantOf(shape))
   switch (shape.type) {
+    case 'choice':
+      return z.literal(choicesOf(shape.isWide))
     case 'text':
       return shape.tidy === 'trim' ? z.string().trim() : shape.tidy ? z.string().toLowerCase() : z.string()
     case 'number':
@@ -62,7 +65,10 @@ function withZod(shape: Shape, generator: Generator): z.ZodType {
 }
 
 function withValibot(shape: Shape, generator: Generator): v.GenericSchema {
+  if (shape.catches) return v.fallback(withValibot({ ...shape, catches: false }, generator), () => constantOf(shape))
   switch (shape.type) {
+    case 'choice':
+      return v.picklist(choicesOf(shape.isWide))
     case 'text':
       if (shape.tidy === 'trim') return v.pipe(v.string(), v.trim())
       return shape.tidy ? v.pipe(v.string(), v.toLowerCase()) : v.string()
@@ -100,6 +106,8 @@ const ark = (definition: unknown): Type => type.raw(definition) as unknown as Ty
 
 function withArkType(shape: Shape, generator: Generator): Type {
   switch (shape.type) {
+    case 'choice':
+      return ark(['===', ...choicesOf(shape.isWide)])
     case 'text':
       return ark(shape.tidy ? `string.${shape.tidy}` : 'string')
     case 'number':

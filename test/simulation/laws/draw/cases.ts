@@ -23,6 +23,8 @@ export interface Case {
   readonly isWatched: boolean
   /** The seeds of the documents that another user has stored before. */
   readonly documents: readonly number[]
+  /** Whether a newer release has stored them, whose enums have more values. */
+  readonly areNewer?: boolean
   readonly online: readonly Step[]
   /** Drafts that stay pending, and queries of their screen. */
   readonly offline: readonly Step[]
@@ -184,4 +186,57 @@ export const casesOverRenames: fc.Arbitrary<Case> = fc.noBias(
     isWatched: fc.boolean(),
     library: fc.constantFrom<Library[]>('zod', 'valibot', 'arktype'),
   }),
+)
+
+const choice: Shape = { type: 'choice' }
+const catching = (shape: Shape): Shape => ({ ...shape, catches: true })
+const many = (of: Shape): Shape => ({ type: 'list', of })
+const item: readonly Field[] = [
+  { name: 'id', shape: { type: 'text' }, presence: 'generated' },
+  { name: 'done', shape: { type: 'boolean' }, presence: 'required' },
+]
+
+function withEnums(hasFallbacks: boolean): fc.Arbitrary<ObjectShape> {
+  const lenient = hasFallbacks ? catching : (shape: Shape) => shape
+  const entry: Shape = { type: 'object', fields: [{ name: 'p', shape: choice, presence: 'required' }] }
+  const leaf = fc.constantFrom<Shape[]>(
+    lenient(choice),
+    lenient(choice),
+    lenient(many(choice)),
+    many(lenient(choice)),
+    many(lenient(entry)),
+    { type: 'record', of: lenient(choice) },
+    { type: 'text', tidy: 'trim' },
+    { type: 'number' },
+  )
+  // Validators differ in whether a fallback fills an optional field.
+  const filled = (fields: readonly Field[]): Field[] =>
+    fields.map(one => (one.shape.catches ? { ...one, presence: 'constant' } : one))
+  const objectWith = (names: string, shape: fc.Arbitrary<Shape>, first: readonly Field[] = []) =>
+    fieldsOf(names, shape).map((fields): ObjectShape => ({ type: 'object', fields: [...first, ...filled(fields)] }))
+  const lists = fc.oneof(objectWith('pqr', leaf), objectWith('pqr', leaf, item)).map(many)
+  return objectWith('abcd', fc.oneof(leaf, leaf, objectWith('pqr', leaf), lists, lists))
+}
+
+const edits = weighted<Step['method']>({ update: 8, put: 1, rewrite: 1 })
+
+/** Old code edits documents with enum values that it lacks. ArkType declares no fallbacks. */
+export const casesOverValues: fc.Arbitrary<Case> = fc.noBias(
+  fc.constantFrom<Library[]>('zod', 'zod', 'valibot', 'valibot', 'arktype').chain(library =>
+    fc.record({
+      role: weighted<Role>({ alone: 8, member: 1, guest: 1 }),
+      later: fc.constant([]),
+      online: stepsOf(edits, anyPath, 5),
+      rival: fc.constant([]),
+      offline: stepsOf(edits, weighted({ draft: 3, mutator: 1 }), 3),
+      sender: fc.constant('same page'),
+      documents: fc.array(seed, { minLength: 1, maxLength: 2 }),
+      areNewer: fc.constant(true),
+      indexes: fc.constant([]),
+      shape: withEnums(library !== 'arktype'),
+      release: fc.constant({ kind: 'new optional field', fails: false, seed: 0 } as const),
+      isWatched: fc.constant(true),
+      library: fc.constant(library),
+    }),
+  ),
 )

@@ -2,6 +2,7 @@
 import { newName } from '../model/app.ts'
 import type { Operator } from '../model/change.ts'
 import {
+  choicesOf,
   type Field,
   fieldsFor,
   hasDefault,
@@ -30,6 +31,8 @@ export function inputFor(shape: Shape, dice: Dice): unknown {
       return dice.chance('boolean', 50)
     case 'tag':
       return shape.value
+    case 'choice':
+      return dice.pick('choice', choicesOf(shape.isWide))
     case 'set':
       return new Set(['a', 'b'].filter(one => dice.chance(one, 50)))
     case 'list': {
@@ -47,7 +50,9 @@ export function inputFor(shape: Shape, dice: Dice): unknown {
 
 function objectFor(fields: readonly Field[], dice: Dice): Fields {
   const isLeftOut = (field: Field): boolean =>
-    dice.at(field.name).chance('left out', hasDefault(field) ? 70 : field.presence === 'optional' ? 35 : 0)
+    dice
+      .at(field.name)
+      .chance('left out', field.shape.catches ? 15 : hasDefault(field) ? 70 : field.presence === 'optional' ? 35 : 0)
   const given = fields.filter(field => !isLeftOut(field))
   return {
     ...Object.fromEntries(given.map(field => [field.name, valueFor(field, dice.at(field.name))])),
@@ -96,12 +101,16 @@ function editFor(field: Field, shown: unknown, dice: Dice): unknown {
 
 /** What a form sends back: the shown value, perhaps reordered, or without its optional fields. */
 function copyOf(shape: Shape, shown: unknown, dice: Dice): unknown {
-  if (Array.isArray(shown)) return shown.toReversed()
+  if (Array.isArray(shown)) return shown.toReversed().map((one, at) => perhapsTicked(one, dice.at(at)))
   if (shape.type !== 'object' || !isFields(shown) || dice.chance('uncleared', 30))
     return dice.chance('bare', 50) ? bare(shape, shown) : shown
   const kept = (fieldsFor(shape, shown) ?? []).filter(({ name, presence }) => presence !== 'optional' && name in shown)
   return Object.fromEntries(kept.map(({ name }) => [name, shown[name]]))
 }
+
+/** An item of a checklist, as it is after a tick or was before one. Other values stay. */
+const perhapsTicked = (item: unknown, dice: Dice): unknown =>
+  isFields(item) && 'id' in item && dice.chance('ticked', 40) ? { ...item, done: !item.done } : item
 
 /** A value as its author may have typed it, before the schema has completed it. */
 function bare(shape: Shape, shown: unknown): unknown {
@@ -126,7 +135,8 @@ function operatorFor(shape: Shape, shown: unknown, dice: Dice): Operator | undef
     if (!Array.isArray(shown) || shown.length === 0 || own.chance('new', $ === 'arrayUnion' ? 75 : 15))
       return inputFor(shape.of, own)
     const element = own.pick('element', [...shown, shown.at(-1)])
-    return own.chance('bare', 30) ? bare(shape.of, element) : element
+    if (own.chance('bare', 30)) return bare(shape.of, element)
+    return $ === 'arrayRemove' ? perhapsTicked(element, own) : element
   }
   return { $, elements: (dice.chance('two', 20) ? [0, 1] : [0]).map(at => elementOf(dice.at(at))) }
 }

@@ -46,6 +46,14 @@ function nextShape<S extends Shape>(shape: S, release: Release): S {
   return { ...shape, fields: next(shape.fields), ...(shape.variants && { variants: shape.variants.map(next) }) }
 }
 
+/** The schema of a newer release with the same version, whose enums have more values. */
+export function widened<S extends Shape>(shape: S): S {
+  if ('of' in shape) return { ...shape, of: widened(shape.of) }
+  if (shape.type !== 'object') return shape.type === 'choice' ? { ...shape, isWide: true } : shape
+  const next = (fields: readonly Field[]): Field[] => fields.map(one => ({ ...one, shape: widened(one.shape) }))
+  return { ...shape, fields: next(shape.fields), ...(shape.variants && { variants: shape.variants.map(next) }) }
+}
+
 /** It leaves a new default to the schema, as the guide does. */
 function converted(shape: Shape, value: unknown, release: Release): unknown {
   if (shape.type === 'list' && Array.isArray(value)) return value.map(one => converted(shape.of, one, release))

@@ -49,7 +49,7 @@ export function changed(shape: ObjectShape, stored: Fields, change: Fields, run:
   // A new variant may also add defaults to the objects that are stored already.
   const generate: Changing['generate'] = (input, field, isOfChange) =>
     run.generate(input, field, isOfChange || contains(stored, part => part === input))
-  return parseObject(shape, next, { ...run, generate }, change)
+  return parseObject(shape, next, { ...run, generate }, stored, change)
 }
 
 function valueFor(field: Field, stored: unknown, value: unknown, run: Changing): unknown {
@@ -79,15 +79,29 @@ function operated(shape: Shape, stored: unknown, operator: Operator, run: Changi
   }
   const list = stored ?? []
   if (shape.type !== 'list' || !Array.isArray(list)) return misfit()
-  if (operator.$ === 'arrayRemove') {
-    const gone = operator.elements.flatMap(element => matchesOf(shape.of, list, element, run))
-    return list.filter(one => !gone.includes(one))
-  }
-  const united = [...list]
-  const operands = operator.elements.filter((one, at, all) => all.findIndex(other => isEqual(one, other)) === at)
-  for (const element of operands.map(one => parse(shape.of, one, run)))
-    if (!united.some(one => isEqual(one, element))) united.push(element)
-  return united
+  const result = (operator.$ === 'arrayRemove' ? without : united)(shape.of, list, operator.elements, run)
+  // The fallback of the whole list would replace the elements that the operator does not name.
+  if (shape.catches && !isEqual(result, list)) parse({ ...shape, catches: false }, result, run, list)
+  return result
+}
+
+function united(shape: Shape, list: readonly unknown[], elements: readonly unknown[], run: Changing): unknown[] {
+  const result = [...list]
+  const operands = elements.filter((one, at) => ![...list, ...elements.slice(0, at)].some(other => isEqual(one, other)))
+  for (const element of operands.map(one => parse(shape, one, run)))
+    if (!result.some(one => isEqual(one, element))) result.push(element)
+  return result
+}
+
+function without(shape: Shape, list: readonly unknown[], elements: readonly unknown[], run: Changing): unknown[] {
+  const matches = elements.map(element => matchesOf(shape, list, element, run))
+  const rest = list.filter(one => !matches.flat().includes(one))
+  // Each drawn `id` of an element is generated.
+  const remains = (element: unknown): boolean =>
+    isFields(element) && 'id' in element && rest.some(one => isFields(one) && isEqual(one.id, element.id))
+  if (elements.some((element, at) => matches[at]!.length === 0 && remains(element)))
+    refuse('an element to remove has changed')
+  return rest
 }
 
 /** Whether a stored element has the parsed form of all that the caller has passed. */
@@ -101,8 +115,14 @@ function has(stored: unknown, parsed: unknown, passed: unknown): boolean {
 
 function matchesOf(shape: Shape, list: readonly unknown[], element: unknown, run: Changing): readonly unknown[] {
   const parsed = attempt(() => parse(shape, element, run))
-  for (const sought of [element, parsed]) {
-    const found = list.filter(one => isEqual(one, sought))
+  // An app may show the fallbacks inside an element.
+  const shown = (one: unknown) => attempt(() => parse({ ...shape, catches: false }, one, run))
+  const tests = [
+    (one: unknown) => isEqual(one, element),
+    (one: unknown) => isEqual(one, parsed) || isEqual(shown(one), parsed),
+  ]
+  for (const test of tests) {
+    const found = list.filter(test)
     if (found.length > 0) return found
   }
   if (parsed instanceof Refusal) run.doubt('an element to remove is invalid')

@@ -91,7 +91,7 @@ class Run {
     if ('change' in call) return this.update(call.id, call.change)
     if ('id' in call) return void this.documents.delete(call.id)
     const id = call.method === 'insertNext' ? nextId(this.before) : (call.document.id as string)
-    const document = parseObject(this.before.app.shape, call.document, this.changing(id))
+    const document = parseObject(this.before.app.shape, call.document, this.changing(id), this.documents.get(id))
     if (call.method === 'insert' && this.documents.has(id))
       refuse('the id is taken', ['EXISTS', 'UNIQUE', ...(this.before.unmigrated?.id === id ? ['VALIDATION'] : [])])
     return void this.documents.set(id, { ...document, id })

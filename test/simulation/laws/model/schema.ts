@@ -1,14 +1,18 @@
 /** A schema as plain data, and what it makes of an input. `validators.ts` builds the real ones. */
-import { type Fields, isFields, mapFields, Unknown } from './values.ts'
+import { type Fields, isEqual, isFields, mapFields, Unknown } from './values.ts'
 import { attempt, type Doubt, Refusal, refuse } from './verdict.ts'
 
 export type Library = 'zod' | 'valibot' | 'arktype'
 
-export type Shape =
+/** One that `catches` declares a fallback, which is its constant. */
+export type Shape = Plain & { readonly catches?: boolean }
+
+type Plain =
   | { readonly type: 'text'; readonly tidy?: 'trim' | 'lower' }
   | { readonly type: 'number' | 'date'; readonly coerces?: boolean }
   | { readonly type: 'boolean' | 'set' }
   | { readonly type: 'tag'; readonly value: string }
+  | { readonly type: 'choice'; readonly isWide?: boolean }
   | { readonly type: 'list'; readonly of: Shape; readonly check?: 'min' | 'refine' }
   | { readonly type: 'record'; readonly of: Shape }
   | ObjectShape
@@ -47,6 +51,9 @@ export interface Parsing {
 export const listLength = { min: 2, max: 3 }
 const tags = ['one', 'two']
 
+/** The values of an enum. A newer release allows more, at the same version. */
+export const choicesOf = (isWide = false): (string | number)[] => (isWide ? ['a', 'b', 'c', 7] : ['a', 'b'])
+
 export const hasDefault = ({ presence }: Field): boolean => presence === 'constant' || presence === 'generated'
 
 export const isScalar = ({ type }: Shape): boolean => !['list', 'set', 'record', 'object'].includes(type)
@@ -65,6 +72,7 @@ export const fieldsFor = (shape: ObjectShape, value: Fields | undefined): readon
 /** The value of a `constant` default. */
 export function constantOf(shape: Shape): unknown {
   if (shape.type === 'tag') return shape.value
+  if (shape.type === 'choice') return choicesOf()[0]
   if (shape.type === 'list') return shape.check === 'min' ? [constantOf(shape.of), constantOf(shape.of)] : []
   if (shape.type !== 'object')
     return { text: '1', number: 1, boolean: false, date: new Date(0), set: new Set(), record: {} }[shape.type]
@@ -75,11 +83,28 @@ export function constantOf(shape: Shape): unknown {
 const takesLater = ({ later }: Parsing, field: Field, what: Later['takes']): boolean =>
   later?.field === field && later.takes === what
 
+const partOf = (value: unknown, name: string): unknown => (isFields(value) ? value[name] : undefined)
+
 const invalid = (): never => refuse('the schema refuses a value')
 
-/** @throws Refusal */
-export function parse(shape: Shape, value: unknown, parsing: Parsing): unknown {
+/** The stored element that one of a new list stands for. */
+function partnerOf(element: unknown, stored: unknown): unknown {
+  const list: unknown[] = Array.isArray(stored) ? stored : []
+  const hasItsId = (one: unknown) => isFields(element) && isFields(one) && 'id' in one && isEqual(one.id, element.id)
+  return list.find(one => isEqual(one, element)) ?? list.find(hasItsId)
+}
+
+/**
+ * @param stored The value that this one replaces. No fallback takes the place of an unchanged one.
+ * @throws Refusal
+ */
+export function parse(shape: Shape, value: unknown, parsing: Parsing, stored?: unknown): unknown {
   if (value instanceof Unknown) return value
+  if (shape.catches) {
+    const output = attempt(() => parse({ ...shape, catches: false }, value, parsing, stored))
+    if (!(output instanceof Refusal)) return output
+    return stored !== undefined && isEqual(value, stored) ? stored : constantOf(shape)
+  }
   const coerces = 'coerces' in shape && shape.coerces && (typeof value === 'string' || parsing.library === 'zod')
   switch (shape.type) {
     case 'text':
@@ -97,34 +122,43 @@ export function parse(shape: Shape, value: unknown, parsing: Parsing): unknown {
       return typeof value === 'boolean' ? value : invalid()
     case 'tag':
       return value
+    case 'choice':
+      return choicesOf(shape.isWide).includes(value as string) ? value : invalid()
     case 'set':
       return value instanceof Set ? value : invalid()
     case 'list':
       if (!Array.isArray(value)) return invalid()
       if (shape.check === 'min' && value.length < listLength.min) return invalid()
       if (shape.check === 'refine' && value.length > listLength.max) return invalid()
-      return value.map(one => parse(shape.of, one, parsing))
+      return value.map(one => parse(shape.of, one, parsing, partnerOf(one, stored)))
     case 'record':
-      return isFields(value) ? mapFields(value, one => parse(shape.of, one, parsing)) : invalid()
+      if (!isFields(value)) return invalid()
+      return mapFields(value, (one, name) => parse(shape.of, one, parsing, partOf(stored, name)))
     case 'object':
-      return isFields(value) ? parseObject(shape, value, parsing) : invalid()
+      return isFields(value) ? parseObject(shape, value, parsing, stored) : invalid()
   }
 }
 
 /** The model keeps the author's schema, so it wraps a text that only the later release takes. */
-function parseField(field: Field, value: unknown, parsing: Parsing): unknown {
-  const own = () => parse(field.shape, value, parsing)
+function parseField(field: Field, value: unknown, parsing: Parsing, stored: unknown): unknown {
+  const own = () => parse(field.shape, value, parsing, stored)
   const isLater = takesLater(parsing, field, 'a text') && typeof value === 'string' && attempt(own) instanceof Refusal
   return isLater ? Object.assign(new Unknown(), { value }) : own()
 }
 
 /** @param input The caller's object to which generated defaults belong. @throws Refusal */
-export function parseObject(shape: ObjectShape, value: Fields, parsing: Parsing, input: object = value): Fields {
+export function parseObject(
+  shape: ObjectShape,
+  value: Fields,
+  parsing: Parsing,
+  stored?: unknown,
+  input: object = value,
+): Fields {
   const output: Record<string, unknown> = {}
   for (const field of fieldsFor(shape, value) ?? invalid()) {
     const { name, presence } = field
     if (value[name] === null && presence === 'nullable') output[name] = null
-    else if (value[name] !== undefined) output[name] = parseField(field, value[name], parsing)
+    else if (value[name] !== undefined) output[name] = parseField(field, value[name], parsing, partOf(stored, name))
     else if (presence === 'constant') output[name] = constantOf(field.shape)
     else if (presence === 'generated') output[name] = parsing.generate(input, field, input !== value)
     else if (presence !== 'optional' && !takesLater(parsing, field, 'no value')) invalid()
