@@ -26,8 +26,17 @@ import { idBytes, withRoom } from './format/draft-id.ts'
 import { codeOf } from './format/refusal.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { Call, type CallHost } from './life/call.ts'
-import { byDocument, dependentsOf, mayHaveDependents, step, unknownCreators, withdrawal } from './life/machine.ts'
+import {
+  byDocument,
+  dependentsOf,
+  isCutOff,
+  mayHaveDependents,
+  step,
+  unknownCreators,
+  withdrawal,
+} from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
+import { overwrites } from './life/overwrite.ts'
 import { type Decision, type Effect, type Input, type Refusal, State, type Trace } from './life/state.ts'
 import { encodeAuthor } from './outbox/author.ts'
 import { NewSerials } from './outbox/new-serials.ts'
@@ -125,6 +134,7 @@ export class DraftDriver implements SentDrafts {
     this.callHost = {
       dismiss: call => this.dismiss(call),
       withdraw: call => this.withdraw(call),
+      supersede: (call, former) => this.supersede(call, former),
       isSendable: mutator => (elsewhere === undefined ? mutators.has(mutator) : mutator !== hiddenName),
       targetIn: (mutator, argument) => documents.targetIn(mutator, argument),
       editOf: call => call.target && editOf!(call.target.collection, call.target.write, call.argument()),
@@ -301,8 +311,17 @@ export class DraftDriver implements SentDrafts {
     if (this.state.drafts.has(id)) this.dispatch({ type: 'dropped', id })
   }
 
-  /** @throws CONFLICT, and the errors of the outbox. */
-  private async withdraw(call: Call): Promise<void> {
+  /** Not while drafts can be sent: each withdrawal pauses the sender, so typing would starve it. */
+  private async supersede(call: Call, { id }: Draft): Promise<void> {
+    const former = this.state.drafts.get(id)
+    if (former !== undefined && isCutOff(this.state) && overwrites(call, former)) await this.withdraw(former, call)
+  }
+
+  /**
+   * @param successor The draft stays unless this one still waits, and no other needs it.
+   * @throws CONFLICT, and the errors of the outbox.
+   */
+  private async withdraw(call: Call, successor?: Call): Promise<void> {
     await call.kept
     await this.sender.withdrawing(serialOf(call), async () => {
       const { outbox } = this.options
@@ -316,7 +335,10 @@ export class DraftDriver implements SentDrafts {
       // Other tabs do not announce the bases that they store.
       for (const draft of drafts) if (draft.reason === undefined) this.find(draft, 'read')
       await this.bases.settled
-      await this.refuseAll(await this.dependentsOf([{ draft: stored, outcome: withdrawal }], 0))
+      const dependents = await this.dependentsOf([{ draft: stored, outcome: withdrawal }], 0)
+      const isSucceeded = drafts.some(({ id, reason }) => id === successor?.id && reason === undefined)
+      if (successor !== undefined && (!isSucceeded || dependents.length > 0)) return
+      await this.refuseAll(dependents)
       await this.bases.takeOut(call)
       outbox.assertTurn?.()
       await outbox.remove(stored, undefined)

@@ -30,6 +30,7 @@ import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
+  supersede?(call: Call, former: Draft): Promise<void>
   isSendable?(mutator: string): boolean
   targetIn?(mutator: string, argument: unknown): Target | undefined
   editOf?(call: Call): DraftTarget | undefined
@@ -216,6 +217,14 @@ export class Call extends Handle implements Draft, Life {
 
   readonly withdraw = async (): Promise<void> => {
     await this.host.withdraw(this)
+  }
+
+  /**
+   * For `useField`, once this draft is kept: withdraws the one before it if this one overwrites it,
+   * and the device is cut off. @throws As `withdraw`.
+   */
+  async supersede(former: Draft): Promise<void> {
+    await this.host.supersede?.(this, former)
   }
 
   /** The same object until the state changes. */

@@ -1,0 +1,33 @@
+/**
+ * Whether a draft makes the one before it needless, as the next keystroke in a text does. Only
+ * `useField` asks. Other drafts are never folded, because rules judge each one.
+ */
+
+import { isOperator } from '../../core-ports/encoding/operator.ts'
+import type { DraftedArgument } from '../../database/collection-layer.ts'
+import type { Call } from './call.ts'
+
+const isScalar = (value: unknown): boolean =>
+  value === null || value instanceof Date || (typeof value !== 'object' && value !== undefined)
+
+/** The places that a change sets. Undefined stands for one that may depend on the stored value. */
+const placesOf = (change: object): (string | undefined)[] =>
+  Object.entries(change).flatMap(([name, value]) => {
+    const step = JSON.stringify(name)
+    if (!isOperator(value) || value.kind !== 'patch') return isScalar(value) ? step : undefined
+    const inner = placesOf(value.operand as object)
+    // An empty patch may create its object.
+    return inner.length === 0 ? undefined : inner.map(place => place && step + place)
+  })
+
+const isUpsert = (call: Call): boolean => 'orInsert' in (call.argument() as object)
+
+/** True if `next` sets all that `former` sets, and no draft of any tab lies between the two. */
+export function overwrites(next: Call, former: Call): boolean {
+  if (next.isDecided || former.isDecided || former.stored === undefined) return false
+  if (next.stored?.serial !== former.stored.serial + 1 || next.mutator !== former.mutator) return false
+  if (next.target?.write !== 'update' || next.target.name !== former.target?.name) return false
+  if (isUpsert(next) !== isUpsert(former)) return false
+  const [places, before] = [next, former].map(({ args }) => placesOf((args as DraftedArgument).change!).sort())
+  return !places!.includes(undefined) && JSON.stringify(places) === JSON.stringify(before)
+}
