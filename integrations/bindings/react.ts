@@ -7,6 +7,7 @@
 import React from 'react'
 import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
+import { type CommonProps, FieldDriver, type FieldOf, type FieldOptions, nameOfKey, type SaveText } from './field.ts'
 import {
   arrivalOf,
   failureOf,
@@ -21,6 +22,7 @@ import { type Closable, type Opener, type Opening, openingOf } from './opening.t
 import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
+export type { FieldOptions, SaveText } from './field.ts'
 export type { LiveSource, Skipped } from './live-value.ts'
 export type { Opener, Opening } from './opening.ts'
 
@@ -36,6 +38,16 @@ export interface LiveOptions {
    */
   readonly keepPrevious?: boolean
 }
+
+/** What `useField` gives an `input` or a `textarea`. */
+export interface InputProps extends CommonProps {
+  readonly onChange: (event: { readonly target: unknown }) => void
+  readonly onCompositionStart: (event: { readonly target: unknown }) => void
+  readonly onCompositionEnd: () => void
+}
+
+/** What `useField` returns. */
+export type Field = FieldOf<InputProps>
 
 /** Missing in React 18. */
 const wait: typeof React.use =
@@ -115,6 +127,39 @@ export function useValue<V = unknown>(
   options?: LiveOptions,
 ): V | undefined {
   return useLive(liveValueIfAny<V>(db, key), options)
+}
+
+/**
+ * Binds a text input to a stored value. It saves each keystroke at once, and shows the typed text
+ * until the value has caught up.
+ * @param key Names the document. With another key, the input starts afresh.
+ * @param value The stored text. `undefined` means loading, and makes the input read-only.
+ * @example
+ * ```tsx
+ * import { useField } from 'harmonydb/react'
+ *
+ * function Title({ id, title }: { id: string; title: string }) {
+ *   const field = useField([id], title, title => db.draft.tasks.update(id, { title }))
+ *   return <input {...field.input} />
+ * }
+ * ```
+ */
+export function useField(key: Key, value: string | undefined, save: SaveText, options: FieldOptions = {}): Field {
+  const name = nameOfKey(key)
+  // Not `useMemo`: React may drop its value, and the typed text with it.
+  let [held, hold] = React.useState(() => ({ name, field: new FieldDriver(value, save, options) }))
+  if (held.name !== name) {
+    held = { name, field: new FieldDriver(value, save, options, held.field) }
+    hold(held)
+  }
+  const { field } = held
+  const view = React.useSyncExternalStore(field.subscribe, field.current, field.current)
+  // On a server, React 18 warns of a layout effect.
+  const useEarlyEffect = typeof document === 'undefined' ? React.useEffect : React.useLayoutEffect
+  useEarlyEffect(() => field.receive(value, save, options))
+  const { set, reset, onInput: onChange, onCompositionStart, onCompositionEnd } = field
+  const input = { ...field.propsOf(view, value), onChange, onCompositionStart, onCompositionEnd }
+  return { input, error: view.error, set, reset }
 }
 
 /**

@@ -16,6 +16,7 @@ import {
 } from 'vue'
 import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
+import { type CommonProps, FieldDriver, type FieldOf, type FieldOptions, nameOfKey, type SaveText } from './field.ts'
 import {
   failureOf,
   type LiveSource,
@@ -29,6 +30,7 @@ import { type Closable, type Opener, type Opening, openingOf } from './opening.t
 import { noEntries, type PresenceSource, publish, unpublish } from './presence-state.ts'
 
 export type { ClusterView } from './cluster-view.ts'
+export type { FieldOptions, SaveText } from './field.ts'
 export type { LiveSource, Skipped } from './live-value.ts'
 export type { Opener, Opening } from './opening.ts'
 
@@ -39,6 +41,16 @@ export interface LiveOptions {
    */
   readonly keepPrevious?: boolean
 }
+
+/** What `useField` gives an `input` or a `textarea`. */
+export interface InputProps extends CommonProps {
+  readonly onInput: (event: { readonly target: unknown }) => void
+  readonly onCompositionstart: (event: { readonly target: unknown }) => void
+  readonly onCompositionend: () => void
+}
+
+/** What `useField` returns. `input` and `error` are reactive getters, so do not destructure it. */
+export type Field = FieldOf<InputProps>
 
 /**
  * Returns the result of a live query as a ref, which updates until the component or effect scope
@@ -107,6 +119,58 @@ export function useValue<V = unknown>(
   options?: LiveOptions,
 ): Readonly<ShallowRef<V | undefined>> {
   return useLive(() => liveValueIfAny<V>(toValue(db), toValue(key)), options)
+}
+
+/**
+ * Binds a text input to a stored value, as in `<input v-bind="title.input">`. It saves each
+ * keystroke at once, and shows the typed text until the value has caught up.
+ * @param key Names the document. With another key, the input starts afresh.
+ * @param value The stored text. `undefined` means loading, and makes the input read-only.
+ * @example
+ * ```ts
+ * import { useField, useLive } from 'harmonydb/vue'
+ *
+ * const task = useLive(db.collections.tasks.liveOne('milk'))
+ * const title = useField(
+ *   ['milk'],
+ *   () => task.value?.title,
+ *   title => db.draft.tasks.update('milk', { title }),
+ * )
+ * ```
+ */
+export function useField(
+  key: MaybeRefOrGetter<Key>,
+  value: MaybeRefOrGetter<string | undefined>,
+  save: SaveText,
+  options: FieldOptions = {},
+): Field {
+  const field = shallowRef(new FieldDriver(toValue(value), save, options))
+  const view = shallowRef(field.value.current())
+  if (!isRenderedOnServer()) {
+    // At once, because `save` names the other document from then on.
+    watch(
+      () => nameOfKey([toValue(key)].flat().map(unref)),
+      (_, former, onCleanup) => {
+        if (former !== undefined) field.value = new FieldDriver(toValue(value), save, options, field.value)
+        const { subscribe, current } = field.value
+        view.value = current()
+        onCleanup(subscribe(() => (view.value = current())))
+      },
+      { immediate: true, flush: 'sync' },
+    )
+    watch([field, () => toValue(value)], ([now, text]) => now.receive(text, save, options))
+  }
+  return {
+    get input() {
+      const { onInput, onCompositionStart: onCompositionstart, onCompositionEnd: onCompositionend } = field.value
+      return { ...field.value.propsOf(view.value, toValue(value)), onInput, onCompositionstart, onCompositionend }
+    },
+    get error() {
+      return view.value.error
+    },
+    set: text => field.value.set(text),
+    reset: () => field.value.reset(),
+  }
 }
 
 /** Returns a ref of the state of the connection and the members. */

@@ -1,0 +1,214 @@
+/** `useField` for all libraries: connects `field-machine.ts` to an input and to `save`. */
+import type { Draft, Key } from '../../src/api/types.ts'
+import { hasFocus, replaceText, type TextElement } from './caret.ts'
+import { type Effect, type Input, initial, isOnlyOnPage, type State, step } from './field-machine.ts'
+
+/** Returns the write of this text: a draft, or a promise that resolves once the text is stored. */
+export type SaveText = (text: string) => Draft | PromiseLike<unknown>
+
+export interface FieldOptions {
+  /**
+   * Receives text whose write has failed, if no input shows it any more and no refused draft has
+   * it. By default, the error goes to the console.
+   */
+  onLost?(text: string, error: Error): void
+}
+
+/** What `useField` returns. */
+export interface FieldOf<Props> {
+  /** The props of an `input` or a `textarea`. */
+  readonly input: Props
+  /** Why the text that is shown was not saved. For a draft, it is the cause of the refusal. */
+  readonly error: Error | undefined
+  /** Shows and saves this text, as if the user had typed it. */
+  readonly set: (text: string) => void
+  /** Drops the typed text and its error, and shows the stored value. It undoes no write. */
+  readonly reset: () => void
+}
+
+/** The props that have the same names in React and Vue. */
+export interface CommonProps {
+  readonly value: string
+  readonly readOnly: boolean
+  readonly 'aria-invalid': boolean
+  readonly onFocus: (event: { readonly target: unknown }) => void
+  readonly onBlur: () => void
+}
+
+interface View {
+  readonly text: string
+  readonly error: Error | undefined
+}
+
+/** With the internal method of `src/drafts/life/call.ts`. */
+type OwnDraft = Draft & { supersede?(former: Draft): Promise<void> }
+
+/** How long the value may lag behind a write that is confirmed. */
+const coolingMs = 1000
+
+/** Equal for equal keys. An id of bytes is another object in each version of its document. */
+export const nameOfKey = (key: Key): string =>
+  JSON.stringify([key].flat(), (_, part) => (typeof part === 'bigint' ? { bigint: `${part}` } : part))
+
+export class FieldDriver {
+  private state: State<OwnDraft>
+  private view: View
+  private save: SaveText
+  private options: FieldOptions
+  /** The input, while it has the focus. */
+  private element: TextElement | undefined
+  private listener: (() => void) | undefined
+  private cooling: ReturnType<typeof setTimeout> | undefined
+  private composing: ReturnType<typeof setTimeout> | undefined
+
+  /** @param former The field of the key before. Its input may have the focus. */
+  constructor(value: string | undefined, save: SaveText, options: FieldOptions, former?: FieldDriver) {
+    this.save = save
+    this.options = options
+    this.element = former?.element
+    this.state = initial(value)
+    if (this.element !== undefined) this.state = step(this.state, { type: 'focus', focus: 'focused' }).state
+    this.view = { text: this.state.text, error: undefined }
+  }
+
+  /** Takes the arguments of the latest rendering. */
+  receive(value: string | undefined, save: SaveText, options: FieldOptions): void {
+    this.save = save
+    this.options = options
+    // An input that is removed gets no `blur`, and no end of its composition.
+    if (this.element?.isConnected === false) this.onBlur()
+    if (value !== this.state.value) this.dispatch({ type: 'value', value })
+  }
+
+  readonly current = (): View => this.view
+
+  /** There is one listener at a time. Without one, failed text is lost. */
+  readonly subscribe = (listener: () => void): (() => void) => {
+    this.listener = listener
+    this.dispatch({ type: 'attached' })
+    return () => {
+      this.listener = undefined
+      this.dispatch({ type: 'detached' })
+    }
+  }
+
+  propsOf({ text, error }: View, value: string | undefined): CommonProps {
+    const { onFocus, onBlur } = this
+    return { value: text, readOnly: value === undefined, 'aria-invalid': error !== undefined, onFocus, onBlur }
+  }
+
+  readonly set = (text: string): void => this.dispatch({ type: 'typed', text })
+
+  readonly reset = (): void => this.dispatch({ type: 'reset' })
+
+  readonly onInput = (event: { readonly target: unknown }): void => {
+    const { value } = event.target as TextElement
+    // The input may have got the focus before the page's script ran.
+    if (event.target !== this.element) this.onFocus(event)
+    this.set(value)
+  }
+
+  readonly onCompositionStart = (event: { readonly target: unknown }): void => {
+    this.element = event.target as TextElement
+    this.setFocus('composing')
+  }
+
+  /** Later, because some browsers send the composition's last `input` after this event. */
+  readonly onCompositionEnd = (): void => {
+    clearTimeout(this.composing)
+    if (this.state.focus === 'composing') this.composing = setTimeout(() => this.setFocus('focused'))
+  }
+
+  private readonly onFocus = ({ target }: { readonly target: unknown }): void => {
+    if (target === this.element) return
+    this.element = target as TextElement
+    this.setFocus('focused')
+  }
+
+  private readonly onBlur = (): void => {
+    // After a switch of windows, the user goes on typing.
+    if (this.element !== undefined && hasFocus(this.element)) return
+    this.element = undefined
+    this.setFocus('blurred')
+  }
+
+  private setFocus(focus: State<OwnDraft>['focus']): void {
+    clearTimeout(this.composing)
+    this.dispatch({ type: 'focus', focus })
+  }
+
+  private dispatch(input: Input<OwnDraft>): void {
+    const before = this.state
+    const { state, effects } = step(before, input)
+    this.state = state
+    if (state.phase.type !== 'cooling') clearTimeout(this.cooling)
+    else if (before.phase.type !== 'cooling')
+      this.cooling = setTimeout(() => this.dispatch({ type: 'cooled' }), coolingMs)
+    if (isOnlyOnPage(state) !== isOnlyOnPage(before))
+      globalThis[isOnlyOnPage(state) ? 'addEventListener' : 'removeEventListener']?.('beforeunload', this.askToStay)
+    this.show()
+    for (const effect of effects) this.perform(effect)
+  }
+
+  private readonly askToStay = (event: Event): void => event.preventDefault()
+
+  private show(): void {
+    const { text, phase, isAttached } = this.state
+    const error = phase.type === 'failed' ? phase.error : undefined
+    if (text === this.view.text && error === this.view.error) return
+    // Before the library renders the text, which then finds nothing to change.
+    if (isAttached && this.element !== undefined && text !== this.view.text) replaceText(this.element, text)
+    this.view = { text, error }
+    this.listener?.()
+  }
+
+  private perform(effect: Effect<OwnDraft>): void {
+    if (effect.type === 'save') this.write(effect.number, effect.text)
+    else if (effect.type === 'retire') retire(effect.draft, effect.next)
+    else if (this.options.onLost !== undefined) this.options.onLost(effect.text, effect.error)
+    else console.error('useField: typed text was not saved; pass onLost to keep it', effect.error)
+  }
+
+  private write(number: number, text: string): void {
+    const fail = (thrown: unknown): void => this.dispatch({ type: 'failed', number, error: errorOf(thrown) })
+    const follow = (result: unknown): void => {
+      const draft = isDraft(result) ? result : undefined
+      this.dispatch({ type: 'returned', number, draft })
+      const onRefused = (thrown: unknown): void => {
+        if (draft!.code === 'ABORTED') this.dispatch({ type: 'withdrawn', number })
+        // A closed database sends the draft after its next start.
+        else if (Object(thrown).code !== 'CLOSED') fail(thrown)
+      }
+      draft?.kept.then(() => {
+        this.dispatch({ type: 'kept', number })
+        draft.committed.then(() => this.dispatch({ type: 'committed', number }), onRefused)
+      }, fail)
+    }
+    const { save } = this
+    let result: ReturnType<SaveText>
+    try {
+      result = save(text)
+    } catch (thrown) {
+      fail(thrown)
+      return
+    }
+    if (isDraft(result)) follow(result)
+    else Promise.resolve(result).then(follow, fail)
+  }
+}
+
+const isDraft = (result: unknown): result is OwnDraft => typeof Object(result).withdraw === 'function'
+
+/** If either step fails, the older draft stays, which loses nothing. */
+function retire(draft: OwnDraft, next: OwnDraft | undefined): void {
+  draft.committed.catch(() => draft.dismiss()).catch(() => {})
+  next?.supersede?.(draft).catch(() => {})
+}
+
+/** A refusal gives its cause, so that a draft and a direct write fail with the same error. */
+function errorOf(thrown: unknown): Error {
+  const { code, cause, message } = Object(thrown)
+  if (code === 'REFUSED' && typeof Object(cause).message === 'string') return cause
+  if (typeof message === 'string') return thrown as Error
+  return new Error(typeof thrown === 'string' ? thrown : 'the text was not saved', { cause: thrown })
+}
