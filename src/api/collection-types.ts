@@ -289,7 +289,7 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
    * await db.collections.tasks.update('milk', task => ({ ...task, done: !task.done }))
    * ```
    */
-  update(id: Id, change: Partial<T> | Changes<T> | ((document: T) => New), options?: Options): Promise<Written>
+  update(id: Id, change: Partial<T> | Changes<T, New> | ((document: T) => New), options?: Options): Promise<Written>
   /**
    * Deletes a document. Does nothing if there is no document with this id.
    * @example
@@ -324,7 +324,7 @@ interface QueryWriter<T, New, Q, Options> {
    */
   updateMany(
     query: Q & { filter?: (document: T) => boolean },
-    change: Partial<T> | Changes<T> | ((document: T) => New),
+    change: Partial<T> | Changes<T, New> | ((document: T) => New),
     options?: Options,
   ): Promise<{ count: number }>
   /**

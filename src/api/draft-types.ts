@@ -79,7 +79,7 @@ export interface DraftCollection<T, New, Id> {
    * db.draft.tasks.update('milk', { done: true })
    * ```
    */
-  update(id: Id, change: Partial<T> | Changes<T>): Draft
+  update(id: Id, change: Partial<T> | Changes<T, New>): Draft
   /**
    * Deletes a document optimistically. Does nothing if there is no document with this id.
    * @example

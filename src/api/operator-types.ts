@@ -31,20 +31,36 @@ type Opaque =
   | ReadonlySet<unknown>
   | { arrayBuffer(): unknown }
 
-type OperatorOf<V, Whole = V> = V extends number
+/** What the schema takes for a field of these inputs. */
+type InputAt<New, F> = New extends unknown ? (F extends keyof New ? New[F] : never) : never
+
+/** A new element may lack the fields that have defaults. */
+type NewElement<New> = New extends readonly (infer E)[] ? Extract<E, object> : never
+
+type NewList<V, New> = V extends readonly (infer E)[]
+  ? E[] extends V
+    ? [NewElement<New>] extends [never]
+      ? never
+      : (E | NewElement<New>)[]
+    : never
+  : never
+
+type OperatorOf<V, New, Whole = V> = V extends number
   ? Increment<number>
   : V extends bigint
     ? Increment<bigint>
     : V extends readonly (infer E)[]
-      ? ArrayOperator<E>
+      ? ArrayOperator<E | NewElement<New>>
       : V extends Opaque
         ? never
         : V extends object
-          ? Patch<Changes<Exclude<Extract<Whole, object>, Opaque | readonly unknown[]>>>
+          ? Patch<Changes<Exclude<Extract<Whole, object>, Opaque | readonly unknown[]>, New>>
           : never
 
 /** An entry of a map can be removed, like an optional field. */
 type Removal<T> = string extends keyof T ? undefined : never
 
 /** The changed fields of an update: a value or an operator for each. */
-export type Changes<T> = { [F in keyof T]?: T[F] | OperatorOf<T[F]> | Removal<T> }
+export type Changes<T, New = T> = {
+  [F in keyof T]?: T[F] | NewList<T[F], InputAt<New, F>> | OperatorOf<T[F], InputAt<New, F>> | Removal<T>
+}

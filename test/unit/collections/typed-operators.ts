@@ -80,5 +80,34 @@ export function operators(db: Database<{ posts: typeof posts }>, user: string): 
   void db.collections.posts.update('a', post => ({ ...post, likes: increment(1) }))
 }
 
+const item = z.object({ label: z.string(), done: z.boolean().default(false) })
+const trips = collection({
+  schema: z.object({
+    id: z.string(),
+    packing: z.array(item).default([]),
+    days: z.record(z.string(), z.object({ plan: z.array(item) })).optional(),
+    counts: z.array(z.coerce.number()),
+  }),
+  key: 'id',
+})
+
+export function newElements(db: Database<{ trips: typeof trips }>, stored: z.output<typeof item>): void {
+  const { update } = db.draft.trips
+  update('a', { packing: arrayUnion({ label: 'Map' }, stored) })
+  update('a', { packing: arrayRemove({ label: 'Map' }) })
+  update('a', { packing: [stored, { label: 'Map' }] })
+  update('a', { days: patch({ monday: patch({ plan: arrayUnion({ label: 'Map' }) }) }) })
+  void db.collections.trips.update('a', { packing: arrayUnion({ label: 'Map' }) })
+  void db.collections.trips.updateMany({}, { packing: arrayUnion({ label: 'Map' }) })
+  void db.transaction(tx => tx.collections.trips.update('a', { packing: arrayUnion({ label: 'Map' }) }))
+
+  // @ts-expect-error no default
+  update('a', { packing: arrayUnion({ done: true }) })
+  // @ts-expect-error no such field
+  update('a', { packing: arrayUnion({ label: 'Map', due: 1 }) })
+  // @ts-expect-error a schema that converts any input does not turn the checks off
+  update('a', { counts: arrayUnion('many') })
+}
+
 export const generic = <T extends object>(rows: Collection<T, T, string, object>, change: Partial<T>) =>
   rows.update('a', change)
