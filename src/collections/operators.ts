@@ -43,6 +43,7 @@ export const arrayUnion = <Expected = never, E extends unknown[] = never>(
 
 /**
  * Removes all elements that equal one of these, in `update`. A missing field counts as `[]`.
+ * Fails if an element with a generated `id` has changed since you read it.
  * @example
  * ```ts
  * import { arrayRemove } from 'harmonydb'

@@ -24,13 +24,15 @@ import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { copyOf, encoded, fieldOf, type Path, withoutUndefined } from '../format/values.ts'
 import type { DeclaredNames } from '../inference/declared-names.ts'
+import { withForeignValues } from '../inference/foreign-values.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { mayFallBack } from '../schema/fallbacks.ts'
 import { isOfType } from '../schema/field-types.ts'
 import { withParsedKeys } from '../schema/map-keys.ts'
 import { takenChange, withoutOperators } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
-import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
+import { carriedOut, invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
 import { fillingsOf, outputOf } from './output.ts'
@@ -55,7 +57,12 @@ export function draftedArgument(
     const edit = insertOf(definition, first)
     if (!(edit instanceof Promise)) {
       const document = edit.decide(undefined) as Fields
-      return write === 'insert' ? { version, document } : replacingArgument(definition, document, recent)
+      if (write === 'insert') return { version, document }
+      // The run of a put has only this output, so the call keeps the stored values (K23).
+      const stored = mayFallBack(definition.schema) ? seen(document[key]) : undefined
+      const kept =
+        stored && carriedOut(withForeignValues(definition, { stored, given: first as Fields, made: document }))
+      return replacingArgument(definition, kept === undefined || kept instanceof Promise ? document : kept, recent)
     }
     edit.catch(() => {})
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)

@@ -12,11 +12,15 @@ import { draftedArgument, replacingArgument } from './argument.ts'
 import { RecentDocuments } from './recent-documents.ts'
 
 /** Undefined if only the page can run the edit, or if it is invalid, which its run will report. */
-export function stepOf(definition: Definition, { id: encoded, kind, change, likely }: Edit): Step | undefined {
+export function stepOf(
+  definition: Definition,
+  { id: encoded, kind, change, likely, hasFallback }: Edit,
+): Step | undefined {
   const { recent = new RecentDocuments() } = definition
   try {
     const [id] = unwrap(decodeKey(encoded))
     if (kind === 'delete') return deletionOf(id)
+    if (hasFallback) return undefined
     if (kind === 'put') return [kind, replacingArgument(definition, likely!, recent)]
     return change && ['update', updateArgument(definition, id, change, recent)]
   } catch {

@@ -8,12 +8,13 @@
 import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
+import { encoded, fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
+import { withoutFallbacks } from '../inference/foreign-values.ts'
 import { filledIn, withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { applied, isPatch, mapChange, merged, ValueSet } from '../schema/operators.ts'
-import { drawnIn, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
+import { drawnIn, fallbacksAt, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
 import { carriedOut } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
@@ -33,7 +34,19 @@ export function outputOf(definition: Definition, id: unknown, change: Fields, se
     const taken = new ValueSet([])
     const inputs = isOperator(value) ? (value.operand as unknown[]).filter(one => taken.add(one)) : [value]
     const parsers = parsersAt(definition, place, part, known, whole)
-    const outputs = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()))
+    const made = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()))
+    if (isSame(made, inputs)) return value
+    const fallbacks = carriedOut(fallbacksAt(definition, place, part, inputs, known, whole))
+    if (fallbacks instanceof Promise) return value
+    // The run keeps a stored value from its fallback (K23), so it has to get that value.
+    const document = fallbacks.some(some => some.length > 0) ? seen() : undefined
+    const found = valueAt(document, place)
+    const shown = new ValueSet(part === 'elements' && isArray(found) ? found : [])
+    const outputs = inputs.map((given, i) => {
+      const mayBeStored = document === undefined ? encoded(given) !== undefined : shown.has(given)
+      const stored = mayBeStored ? given : part === 'value' ? found : undefined
+      return withoutFallbacks({ stored, given, made: made[i], again: undefined }, fallbacks[i])
+    })
     if (isSame(outputs, inputs)) return value
     differing.add(place[0]!)
     return isOperator(value) ? operatorOf(value.kind, outputs) : outputs[0]

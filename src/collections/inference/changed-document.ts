@@ -14,10 +14,12 @@ import { assertNoPaths } from '../schema/dotted-names.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { withParsedKeys } from '../schema/map-keys.ts'
 import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
-import { drawnIn, hasFallback, isFallbackAt, parsersAt, withStripped } from '../schema/parts.ts'
+import { drawnIn, fallbacksAt, hasFallback, isFallbackAt, parsersAt, withStripped } from '../schema/parts.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { probed, type Steps, validated } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
+import { assertRemoved } from './element-ids.ts'
+import { assertRestStays, withForeignValues, withoutFallbacks } from './foreign-values.ts'
 import { agree, originsOf } from './list-pairs.ts'
 import { revised } from './revision.ts'
 import { missingIn } from './unknown-fields.ts'
@@ -88,18 +90,19 @@ export function* changedDocument(definition: Definition, stored: Fields, taken: 
   const { defaults, withAuthors = output => output, doubtOf = () => ofMutator } = run
   const named: Named[] = []
   let plain = operated(definition, stored, change, (place, passed, value) => named.push({ place, passed, value }))
-  let made: Fields | undefined
+  let parsed: Fields | undefined
   if (Object.values(change).some(value => value === undefined || isOperator(value))) {
     const update = { definition, stored, change, known: merged(stored, change), named, withAuthors, doubtOf }
-    made = yield* settled(update, defaults)
+    parsed = yield* settled(update, defaults)
     plain = plainChange(update)
   }
   const input = merged(stored, plain)
-  if (made === undefined || defaults !== undefined) made = yield* validatedChange(definition, input, defaults)
+  if (parsed === undefined || defaults !== undefined) parsed = yield* validatedChange(definition, input, defaults)
+  const made = yield* withForeignValues(definition, { stored, given: input, made: parsed })
   assertNoPaths(definition, stored, change, made)
   const given = named.some(({ value }) => value === undefined) ? merged(stored, plain, 'with removed') : input
   const isPassed = (path: Path): boolean => path[0] !== definition.key && hasValueAt(change, path)
-  const document = withAuthors(yield* revised(definition, { stored, given, made, isPassed }), given)
+  const document = withAuthors(yield* revised(definition, { stored, given, made: parsed, isPassed }), given)
   defaults?.defaults.author?.onWrite(definition.name, given, document, stored)
   const meant = withAuthors(made, given)
   for (const { place, value } of named) {
@@ -127,9 +130,11 @@ function* assertNoFallback(definition: Definition, place: Place, input: Fields, 
   }
 }
 
+/** An operator of a list names its operands, and none of the stored elements. */
 function hasValueAt(change: unknown, [step, ...rest]: Path): boolean {
   const value = step === undefined ? undefined : fieldOf(change, step)
-  return isPatch(value) ? hasValueAt(value.operand, rest) : value !== undefined
+  if (isPatch(value)) return hasValueAt(value.operand, rest)
+  return isOperator(value) ? value.kind === 'increment' : value !== undefined
 }
 
 /** Whether a value has all of the schema's output. K6 may add fields, and K8 may keep an input. */
@@ -154,21 +159,24 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
   for (const one of named) if (kindOf(one) === 'arrayRemove') one.value = yield* withoutParsed(update, one, defaults)
   const unions = named.filter(one => kindOf(one) === 'arrayUnion')
   let input = inputWith(update)
-  let made = unions.length > 0 ? (yield* probed(definition, input)).made : undefined
+  let first = unions.length > 0 ? (yield* probed(definition, input)).made : undefined
   // A list with a maximum or without duplicates may refuse an element that it has already.
-  for (const one of made === undefined ? unions : []) {
+  for (const one of first === undefined ? unions : []) {
     const [parse] = parsersAt(definition, one.place, 'elements', update.known)
     const [list, outputs] = [one.value as unknown[], yield* parse!(one.value as [])]
-    const parsed = withValueAt(
-      input,
-      one.place,
-      list.map((element, i) => outputs[i] ?? element),
-    )
+    const fallbacks = yield* fallbacksAt(definition, one.place, 'elements', list, update.known)
+    const elements = list.map((given, i) => {
+      const before = valueAt(stored, [...one.place, i])
+      return withoutFallbacks({ stored: before, given, made: outputs[i] ?? given, again: undefined }, fallbacks[i])
+    })
+    const parsed = withValueAt(input, one.place, elements)
     one.value = distinct(stored, one, valueAt(update.withAuthors(parsed, input), one.place) as [])
     if (!isSame(one.value, list)) defaults?.defaults.author?.onWrite(definition.name, input, parsed, stored)
   }
-  if (made === undefined && unions.length > 0) input = inputWith(update)
-  made ??= yield* validated(definition, input)
+  if (first === undefined && unions.length > 0) input = inputWith(update)
+  first ??= yield* validated(definition, input)
+  yield* assertRestStays(definition, stored, update.change, input)
+  const made = yield* withForeignValues(definition, { stored, given: input, made: first })
   const outputs = update.withAuthors(made, input)
   const normalized = new Map<Named, unknown>()
   const corrected = new Map<Named, unknown>()
@@ -215,7 +223,13 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
     probed(definition, inputWith(update, new Map(some.map(one => [one, valueAt(stored, one.place)]))))
   const allFit = reset.length > 0 && (yield* keeping(reset)).made !== undefined
   for (const one of reset) if (allFit || (yield* keeping([one])).made) one.value = valueAt(stored, one.place)
-  return corrected.size + reset.length === 0 ? made : undefined
+  return corrected.size + reset.length === 0 ? first : undefined
+}
+
+/** Like `probed`, with the stored values that stay (K23). */
+function* outputFor({ definition, stored }: Update, given: Fields): Steps<Fields | undefined> {
+  const { made } = yield* probed(definition, given)
+  return made && (yield* withForeignValues(definition, { stored, given, made }))
 }
 
 const isEmpty = (value: unknown): boolean =>
@@ -230,7 +244,7 @@ function* assertNothingLost(update: Update, made: Fields, lacking: readonly Name
   const input = inputWith(update)
   const names = [...new Set(lacking.map(({ place }) => place[0]!))]
   function* differingFor(other: Fields): Steps<string[]> {
-    const output = (yield* probed(definition, other)).made
+    const output = yield* outputFor(update, other)
     return names.filter(name => output === undefined || !isSame(output[name], made[name]))
   }
   const unstable = yield* differingFor(names.reduce((one, name) => withValueAt(one, [name], made[name]), input))
@@ -247,7 +261,7 @@ function* assertNothingLost(update: Update, made: Fields, lacking: readonly Name
 /** An operator mixes inputs with stored outputs, so the schema has to leave its output alone. */
 function* assertStable(update: Update, made: Fields, outputs: ReadonlyMap<Named, unknown>): Steps<void> {
   const input = inputWith(update, outputs)
-  const again = (yield* probed(update.definition, input)).made
+  const again = yield* outputFor(update, input)
   for (const [{ place }, output] of outputs) {
     // A fallback for an invalid value may have replaced the whole patched object.
     const name = place[0]!
@@ -260,8 +274,15 @@ function* assertStable(update: Update, made: Fields, outputs: ReadonlyMap<Named,
 function distinct(stored: Fields, { place, value }: Named, output: readonly unknown[]): unknown[] {
   const [list, before] = [value as unknown[], (valueAt(stored, place) ?? []) as unknown[]]
   const parsed = new Map(originsOf(output, list)?.map((from, i) => [from, output[i]]))
-  const known = new ValueSet([])
-  return list.filter((one, i) => known.add(parsed.get(i) ?? one) || i < before.length)
+  const forms = list.map((one, i) => parsed.get(i) ?? one)
+  const [known, operands] = [new ValueSet([]), new ValueSet(forms.slice(before.length))]
+  return list.flatMap((one, i) => {
+    const form = forms[i]
+    if (i >= before.length) return known.add(form) ? [one] : []
+    known.add(form)
+    // The operand takes the place of its older form, such as a text that was not trimmed yet.
+    return [operands.has(form) && !agree(one, form) ? withStripped(form, one) : one]
+  })
 }
 
 /** Removes by their parsed form the operands of `arrayRemove` that equal no stored element. */
@@ -293,10 +314,15 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
       missed.length * before.length > comparisonsMax || before.some(one => agree(one, given) || agree(one, operand))
     )
   }
-  for (const parse of parsersAt(definition, place, 'elements', update.known)) {
+  // A fallback for a whole element has nothing of it, so no operand means that element.
+  const fallbacks = yield* fallbacksAt(definition, place, 'elements', before, update.known)
+  const isReplaced = fallbacks.map(some => some.some(({ path }) => path.length === 0))
+  const parsers = parsersAt(definition, place, 'elements', update.known)
+  for (const parse of parsers) {
     const [outputs, second] = [yield* parse(missed), yield* parse(missed)]
     // A stored element may be older than a default, or have fields of a newer schema.
-    const [meant, elements] = [asAuthors(missed, outputs), asAuthors(before, yield* parse(before))]
+    const forms = (yield* parse(before)).map((form, i) => (isReplaced[i] ? undefined : form))
+    const [meant, elements] = [asAuthors(missed, outputs), asAuthors(before, forms)]
     const [known, sought] = [new ValueSet(elements), new ValueSet([])]
     for (const [i, output] of outputs.entries()) {
       if (output === undefined) continue
@@ -326,6 +352,9 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
   const doubt = missed
     .map((one, i) => doubtOf(one, current.has(i)) ?? doubts[i])
     .find((one, i) => one !== undefined && !found.has(i))
-  if (doubt === undefined) return before.filter(one => !removed.has(one))
-  throw refusal(definition, place, `arrayRemove() finds no such element, and its operand ${doubt}`)
+  if (doubt !== undefined)
+    throw refusal(definition, place, `arrayRemove() finds no such element, and its operand ${doubt}`)
+  const rest = before.filter(one => !removed.has(one))
+  yield* assertRemoved(definition, { place, missed: missed.filter((_, i) => !found.has(i)), rest, parsers })
+  return rest
 }

@@ -21,6 +21,7 @@ import {
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { invalidDocument, listed, probed, type Steps, validated } from '../schema/validation.ts'
+import { withForeignValues } from './foreign-values.ts'
 import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 
 export interface Revision extends Omit<Sides<Fields>, 'again'> {
@@ -69,10 +70,11 @@ type Source = 'store' | 'caller' | 'migration' | 'guest'
 
 function* replacing(
   definition: Definition,
-  { stored, given, made }: Omit<Sides<Fields>, 'again'>,
+  { stored, given, made: output }: Omit<Sides<Fields>, 'again'>,
   sourceOf: (path: Path) => Source,
 ): Steps<Fields> {
-  if (isSame(made, given) && hasAllOf(given, stored)) return withoutUndefined(made)
+  if (isSame(output, given) && hasAllOf(given, stored)) return withoutUndefined(output)
+  const made = yield* withForeignValues(definition, { stored, given, made: output })
   const again = Object.keys(stored).length === 0 ? undefined : (yield* probed(definition, stored)).made
   const sides = { stored, given, made, again }
   // The usual case: the schema neither strips nor changes anything in the stored document.

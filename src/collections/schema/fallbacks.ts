@@ -1,13 +1,23 @@
 /**
- * Tells whether a declared fallback replaces a value: `catch` of zod, or `fallback` of valibot.
+ * Finds the values that a declared fallback replaces: `catch` of zod, or `fallback` of valibot.
  * A result cannot tell that, because a valid value may give the same one. ArkType declares none.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, type Path } from '../format/values.ts'
 import { zodDefinition } from './field-types.ts'
+import { awaited, carriedOut, type Steps } from './validation.ts'
 
 type Step = Path[number]
+
+/** A fallback that has fired. */
+export interface Fallback {
+  readonly path: Path
+  /** What it has replaced. An earlier step of a pipe may have made that. */
+  readonly value: unknown
+  readonly output: unknown
+}
 
 /** What one schema does with a value. */
 type Route =
@@ -16,7 +26,7 @@ type Route =
   | { readonly kind: 'passes'; readonly to: readonly (readonly [schema: unknown, value: unknown])[] }
   | { readonly kind: 'splits'; schemaOf(step: Step): unknown }
 
-type Router = (schema: unknown, value: unknown) => Promise<Route>
+type Router = (schema: unknown, value: unknown) => Steps<Route>
 
 const passes = (value: unknown, ...schemas: unknown[]): Route => ({
   kind: 'passes',
@@ -27,18 +37,28 @@ const splits = (parts: unknown, rest: unknown): Route => ({
   schemaOf: step => fieldOf(parts, step) ?? rest,
 })
 
-const run = (schema: unknown, value: unknown) => (schema as StandardSchemaV1)['~standard'].validate(copyOf(value))
+/** Undefined if the schema refuses the value. */
+function* run(schema: unknown, value: unknown): Steps<{ readonly value: unknown } | undefined> {
+  try {
+    const result = yield* awaited((schema as StandardSchemaV1)['~standard'].validate(copyOf(value)))
+    return result.issues ? undefined : result
+  } catch {
+    // A tagged union never gives a value to the functions of another variant.
+    return undefined
+  }
+}
 
 /** A union takes the first variant that accepts the value. */
-async function variantOf(options: readonly unknown[], value: unknown): Promise<Route> {
-  for (const option of options) if (!(await run(option, value)).issues) return passes(value, option)
+function* variantOf(options: readonly unknown[], value: unknown): Steps<Route> {
+  for (const option of options) if (yield* run(option, value)) return passes(value, option)
   return passes(value)
 }
 
-const ofZod: Router = async (schema, value) => {
+function* ofZod(schema: unknown, value: unknown): Steps<Route> {
   const own = zodDefinition(schema)
   const { name, type, shape, options, innerType, out } = own
-  if (name === 'catch' && (await run(innerType, value)).issues) return { kind: 'falls back' }
+  if (name === 'catch' && !(yield* run(innerType, value))) return { kind: 'falls back' }
+  if (name === 'nullable' && value === null) return passes(value)
   if (name === 'object') return splits(typeof shape === 'function' ? shape() : shape, own['catchall'])
   if (name === 'array') return splits([], own['element'] ?? type)
   if (name === 'tuple' || name === 'record') return splits(own['items'], own['rest'] ?? own['valueType'])
@@ -47,16 +67,17 @@ const ofZod: Router = async (schema, value) => {
   if (name === 'branded') return passes(value, type)
   if (name === 'effects') {
     const effect = own['effect'] as { type: string; transform(value: unknown, context: object): unknown }
-    const context = { addIssue() {}, path: [] }
-    return passes(effect.type === 'preprocess' ? await effect.transform(copyOf(value), context) : value, own['schema'])
+    if (effect.type !== 'preprocess') return passes(value, own['schema'])
+    return passes(yield* awaited(effect.transform(copyOf(value), { addIssue() {}, path: [] })), own['schema'])
   }
-  if (Array.isArray(options)) return variantOf(options, value)
+  if (Array.isArray(options)) return yield* variantOf(options, value)
   if (out === undefined) return passes(value, innerType)
-  const first = await run(own['in'], value)
-  if (first.issues) return passes(value)
+  if (!mayFallBack(out)) return passes(value, own['in'])
+  const first = yield* run(own['in'], value)
+  if (!first) return passes(value)
   // A codec converts between its two schemas.
   const convert = own['transform'] as ((value: unknown, context: object) => unknown) | undefined
-  const second = convert ? await convert(first.value, { value: first.value, issues: [] }) : first.value
+  const second = convert ? yield* awaited(convert(first.value, { value: first.value, issues: [] })) : first.value
   return {
     kind: 'passes',
     to: [
@@ -71,50 +92,98 @@ interface ValibotStep {
   '~run'(dataset: { value: unknown }, config: object): { value: unknown } | Promise<{ value: unknown }>
 }
 
-const ofValibot: Router = async (schema, value) => {
+function* ofValibot(schema: unknown, value: unknown): Steps<Route> {
   const { type, pipe, entries, items, item, rest, options, wrapped, getter, value: mapped } = schema as Fields
   if ('fallback' in (schema as Fields)) {
     // The wrapper hides its inner schema, but reads the fallback from the object that it runs on.
     const marked = { ...(schema as ValibotStep), fallback: () => marked }
-    if ((await marked['~run']({ value: copyOf(value) }, {})).value === marked) return { kind: 'falls back' }
+    if ((yield* awaited(marked['~run']({ value: copyOf(value) }, {}))).value === marked) return { kind: 'falls back' }
   }
   if (pipe !== undefined) {
+    const steps = (pipe as readonly ValibotStep[]).filter(({ kind }) => kind !== 'metadata')
     const to: [unknown, unknown][] = []
     let dataset = { value }
-    for (const step of pipe as readonly ValibotStep[]) {
+    for (const [i, step] of steps.entries()) {
       if (step.kind === 'schema') to.push([step, dataset.value])
-      if (step.kind !== 'metadata') dataset = await step['~run']({ ...dataset, value: copyOf(dataset.value) }, {})
+      if (!steps.slice(i + 1).some(mayFallBack)) break
+      dataset = yield* awaited(step['~run']({ ...dataset, value: copyOf(dataset.value) }, {}))
     }
     return { kind: 'passes', to }
   }
-  if (type === 'union' || type === 'variant') return variantOf(options as [], value)
+  if ((type === 'nullable' || type === 'nullish') && value === null) return passes(value)
+  if (type === 'union' || type === 'variant') return yield* variantOf(options as [], value)
   if (type === 'intersect') return passes(value, ...(options as []))
-  if (type === 'lazy') return passes(value, await (getter as (value: unknown) => unknown)(value))
+  if (type === 'lazy') return passes(value, yield* awaited((getter as (value: unknown) => unknown)(value)))
   return wrapped === undefined ? splits(entries ?? items, rest ?? item ?? mapped) : passes(value, wrapped)
 }
 
 const routers: Readonly<Record<string, Router>> = { zod: ofZod, valibot: ofValibot }
 
-/**
- * Whether a fallback replaces the value at this path, one around it, or one within it.
- * @param input The schema accepts it.
- * @throws What a function in the schema throws.
- */
-export async function fallsBack(schema: StandardSchemaV1, input: unknown, path: Path): Promise<boolean> {
-  const router = fieldOf(routers, schema['~standard'].vendor) as Router | undefined
-  async function within(part: unknown, value: unknown, path: Path): Promise<boolean> {
-    // A fallback may fill a missing value.
-    if (router === undefined || !part || value === undefined || value === null) return false
-    const route = await router(part, value)
-    if (route.kind === 'falls back') return true
-    if (route.kind === 'passes') {
-      for (const [inner, given] of route.to) if (await within(inner, given, path)) return true
-      return false
-    }
-    const steps = Array.isArray(value) ? value.keys() : isRecord(value) ? Object.keys(value) : []
-    for (const step of path.length > 0 ? path.slice(0, 1) : steps)
-      if (await within(route.schemaOf(step), fieldOf(value, step), path.slice(1))) return true
-    return false
+const vendorOf = (part: unknown): string => (part as Partial<StandardSchemaV1> | undefined)?.['~standard']?.vendor ?? ''
+const routerOf = (part: unknown) => fieldOf(routers, vendorOf(part)) as Router | undefined
+
+function* routeOf(part: unknown, value: unknown): Steps<Route> {
+  try {
+    return yield* routerOf(part)!(part, value)
+  } catch {
+    // The validation of the whole document reports what a function of the app throws.
+    return passes(value)
   }
-  return within(schema, input, path)
 }
+
+/** A lazy schema may make new parts without end. */
+const partsMax = 1000
+const declaring = new WeakMap<object, boolean>()
+
+function findsFallback(schema: unknown): boolean {
+  const parts = new Set([schema])
+  for (const part of parts) {
+    const own = vendorOf(part) === 'zod' ? zodDefinition(part) : (part as Fields)
+    const { name, shape, getter } = own
+    if (name === 'catch' || 'fallback' in own || parts.size > partsMax) return true
+    // Valibot may choose a lazy schema by the input.
+    if (typeof getter === 'function' && (getter.length > 0 || own['async'] === true)) return true
+    const deferred = [shape, getter].map(one => (typeof one === 'function' ? one() : undefined))
+    const { defaultValue: _, ...rest } = own
+    for (const one of [...Object.values(rest), ...deferred])
+      for (const inner of routerOf(one) || !(isArray(one) || isRecord(one)) ? [one] : Object.values(one))
+        if (routerOf(inner)) parts.add(inner)
+  }
+  return false
+}
+
+/** False if no part of the schema declares a fallback. Most schemas then need no further run. */
+export function mayFallBack(schema: unknown): boolean {
+  if (!routerOf(schema)) return false
+  try {
+    if (!declaring.has(schema as object)) declaring.set(schema as object, findsFallback(schema))
+    return declaring.get(schema as object)!
+  } catch {
+    return true // A getter of the app has failed, which matters only to an input that reaches it.
+  }
+}
+
+/**
+ * The fallbacks that replace a part of the input. One that fills a missing value does not count.
+ * @param within Leaves out those that are neither around this path, nor at it, nor within it.
+ */
+export function* fallbacksIn(schema: StandardSchemaV1, input: unknown, within: Path = []): Steps<Fallback[]> {
+  const found: Fallback[] = []
+  function* visit(part: unknown, value: unknown, path: Path): Steps<void> {
+    if (value === undefined || !mayFallBack(part)) return
+    const route = yield* routeOf(part, value)
+    if (route.kind === 'falls back') found.push({ path, value, output: (yield* run(part, value))?.value })
+    else if (route.kind === 'passes') for (const [inner, given] of route.to) yield* visit(inner, given, path)
+    else {
+      const steps = isArray(value) ? value.keys() : isRecord(value) ? Object.keys(value) : []
+      for (const step of path.length < within.length ? [within[path.length]!] : steps)
+        yield* visit(route.schemaOf(step), fieldOf(value, step), [...path, step])
+    }
+  }
+  yield* visit(schema, input, [])
+  return found
+}
+
+/** Like `fallbacksIn`, for an import, to which `null` is a missing value. */
+export const fallsBack = async (schema: StandardSchemaV1, input: unknown, within: Path): Promise<boolean> =>
+  (await carriedOut(fallbacksIn(schema, input, within))).some(({ value }) => value !== null)

@@ -6,6 +6,7 @@ import { areTimesInOrder, copyOf, fieldOf, isRecord, isSame, valueAt, withValueA
 import { filledIn } from './defaults.ts'
 import type { Definition } from './definitions.ts'
 import { type Filled, leavesOf } from './drawn-ids.ts'
+import { type Fallback, fallbacksIn, mayFallBack } from './fallbacks.ts'
 import { fieldsOf } from './field-tree.ts'
 import { awaited, type Steps } from './validation.ts'
 import type { Place } from './watched-fields.ts'
@@ -53,6 +54,29 @@ export function parsersAt(
   }
   const schemas = fieldsOf(definition).schemasAt(part === 'value' ? place : [...place, -1], known)
   return schemas.length === 0 ? [inDocument] : schemas.map(parserOf)
+}
+
+/** The fallbacks that fire in each of these values, if the parsers of `parsersAt` get it. */
+export function* fallbacksAt(
+  definition: Definition,
+  place: Place,
+  part: 'value' | 'elements',
+  values: readonly unknown[],
+  known: Fields,
+  whole = () => known,
+): Steps<Fallback[][]> {
+  const found = values.map((): Fallback[] => [])
+  if (!mayFallBack(definition.schema)) return found
+  const schemas = fieldsOf(definition).schemasAt(part === 'value' ? place : [...place, -1], known)
+  for (const schema of schemas)
+    for (const [i, value] of values.entries()) found[i] = [...found[i]!, ...(yield* fallbacksIn(schema, value))]
+  if (schemas.length > 0) return found
+  const document = withValueAt(whole(), place, part === 'value' ? values[0] : values)
+  for (const one of yield* fallbacksIn(definition.schema, document, place)) {
+    const [i, ...path] = [...(part === 'value' ? [0] : []), ...one.path.slice(place.length)]
+    if (one.path.length >= place.length && typeof i === 'number') found[i]?.push({ ...one, path })
+  }
+  return found
 }
 
 const [earliestMs, latestMs] = [Date.UTC(2001, 0), Date.UTC(2200, 0)]

@@ -10,11 +10,13 @@ import { encodeId, type Fields } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
 import { copyOf, fieldOf, isRecord, isSame, type Path, withoutUndefined } from '../format/values.ts'
 import { changedDocument, type Run } from '../inference/changed-document.ts'
+import { explained } from '../inference/foreign-values.ts'
 import { type Revision, revised } from '../inference/revision.ts'
 import { assertNoRow } from '../query/include.ts'
 import { type DefaultsIn, validatedChange, validatedWithDefaults } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { takenChange } from '../schema/operators.ts'
+import { fallbacksIn } from '../schema/fallbacks.ts'
+import { merged, takenChange } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import {
   awaited,
@@ -41,6 +43,8 @@ export interface Edit {
   readonly mayDiffer?: boolean
   /** What the edit is likely to store, if that is known without the stored document. */
   readonly likely?: Fields
+  /** A fallback has replaced a value in `likely`, which stays if it is the stored one (K23). */
+  readonly hasFallback?: boolean
   /** The changed fields of an update, unless it has a function. */
   readonly change?: Fields | undefined
   /**
@@ -96,7 +100,8 @@ function* putting(definition: Definition, input: unknown, defaults: DefaultsIn |
   const made = yield* defaults === undefined
     ? validated(definition, copy)
     : validatedWithDefaults(definition, copy, defaults)
-  return replacedOf(definition, made, given, defaults)
+  const hasFallback = (yield* fallbacksIn(definition.schema, given)).length > 0
+  return { ...replacedOf(definition, made, given, defaults), hasFallback }
 }
 
 /** Like `putOf`, for what the schema has made of `given`. */
@@ -147,9 +152,14 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
   assertNoRow(definition, change)
   const taken = (typeof change === 'function' ? change : takenChange(definition, change)) as Fields | Compute
   function* updating(stored: Fields): Steps<Fields> {
-    const document = yield* typeof taken === 'function'
-      ? computed(definition, stored, taken, defaults)
-      : changedDocument(definition, stored, taken, { ...run, defaults })
+    let document: Fields
+    try {
+      document = yield* typeof taken === 'function'
+        ? computed(definition, stored, taken, defaults)
+        : changedDocument(definition, stored, taken, { ...run, defaults })
+    } catch (error) {
+      throw yield* explained(definition, error, stored, typeof taken === 'function' ? stored : merged(stored, taken))
+    }
     if (equalBytes(encoded, idOf(definition, document))) return document
     const message = 'an update cannot change the id; delete the document, and insert another one'
     throw invalidDocument(name, [{ message, path: [key] }])
