@@ -117,16 +117,15 @@ function matchesOf(shape: Shape, list: readonly unknown[], element: unknown, run
   const parsed = attempt(() => parse(shape, element, run))
   // An app may show the fallbacks inside an element.
   const shown = (one: unknown) => attempt(() => parse({ ...shape, catches: false }, one, run))
-  const tests = [
-    (one: unknown) => isEqual(one, element),
-    (one: unknown) => isEqual(one, parsed) || isEqual(shown(one), parsed),
-  ]
-  for (const test of tests) {
-    const found = list.filter(test)
-    if (found.length > 0) return found
-  }
+  const equal = list.filter(one => isEqual(one, element))
+  if (equal.length > 0) return equal
+  const withoutFallbacks = attempt(() => parse(shape, element, run, element))
+  const found = list.filter(one => isEqual(one, parsed) || isEqual(shown(one), parsed))
+  if (found.length > 0 && isEqual(parsed, withoutFallbacks)) return found
+  if (found.length > 0 && isFields(parsed)) refuse('an element to remove matches only by a fallback')
   if (parsed instanceof Refusal) run.doubt('an element to remove is invalid')
-  if (contains(parsed, part => part instanceof Unknown) && list.some(one => has(one, parsed, element)))
+  const mayBeMeant = (one: unknown) => has(one, parsed, element) || has(one, withoutFallbacks, element)
+  if (contains(parsed, part => part instanceof Unknown) && list.some(mayBeMeant))
     refuse('an element to remove lacks a generated default')
   run.onAbsent(element)
   return []
