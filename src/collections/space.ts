@@ -8,12 +8,13 @@ import { keysOf, newestIn } from '../core-ports/entries.ts'
 import { readOptions, timeoutMsDefault, transferMs } from '../core-ports/options.ts'
 import type { Backend, HostCalls, Intended } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
-import type { SpaceAccess } from '../database/collection-layer.ts'
+import type { DirectWrite, DirectWritePlace, SpaceAccess } from '../database/collection-layer.ts'
 import { untilShown, writeVisibly } from '../database/live-query-registry.ts'
 import { type InnerCall, innerCall } from '../database/transaction/inner-writes.ts'
 import type { RangeCheck } from '../raft-group/state-machine/command.ts'
 import { hasFound } from '../raft-group/versioned.ts'
 import { queryIntentOf, stepOf } from './drafted/intended.ts'
+import { documentNames } from './drafted/recent-documents.ts'
 import { collectionIn, emptyCatalog } from './format/catalog.ts'
 import { CatalogMemory, type KnownCatalog, outdatedIn } from './format/known-catalog.ts'
 import { encoded } from './format/values.ts'
@@ -29,6 +30,7 @@ import type { Definition } from './schema/definitions.ts'
 import { type Announced, TotalsKeeper } from './totals/keeper.ts'
 import type { QueryWrite } from './write/by-query/query-write.ts'
 import { heldPauseMs, type PlannedWrite } from './write/change.ts'
+import type { Edit } from './write/edits.ts'
 import type { Intent } from './write/intent.ts'
 import type { WriteOrder } from './write/order.ts'
 import { UnbuiltUnique } from './write/unbuilt-unique.ts'
@@ -57,6 +59,7 @@ export class CollectionSpace {
   readonly live: SpaceAccess['live']
   readonly transaction: SpaceAccess['transaction']
   readonly amongDrafts: SpaceAccess['amongDrafts']
+  private readonly placeAmongDrafts: SpaceAccess['placeAmongDrafts']
   private readonly requireLevel: SpaceAccess['requireLevel']
   private readonly shown = new Map<Definition, LiveCollection>()
   /** The write under way that creates a collection. All others would conflict with it. */
@@ -76,7 +79,17 @@ export class CollectionSpace {
   private readonly outdated = new Set<string>()
 
   constructor(
-    { name, core, source, live, transaction, amongDrafts, requireLevel, isPreview = false }: SpaceAccess,
+    {
+      name,
+      core,
+      source,
+      live,
+      transaction,
+      amongDrafts,
+      placeAmongDrafts,
+      requireLevel,
+      isPreview = false,
+    }: SpaceAccess,
     definitions: readonly Definition[],
     onEvent: (event: DatabaseEvent) => void,
     builds: boolean,
@@ -92,6 +105,7 @@ export class CollectionSpace {
     this.live = live
     this.transaction = transaction
     this.amongDrafts = amongDrafts
+    this.placeAmongDrafts = placeAmongDrafts
     this.requireLevel = requireLevel
     // Previews run again and again, and the sender meets the same errors.
     this.onEvent = isPreview ? () => {} : onEvent
@@ -176,6 +190,18 @@ export class CollectionSpace {
     if (this.outdated.has(name)) return
     this.outdated.add(name)
     this.onEvent({ type: 'outdated', collection: name })
+  }
+
+  /** As `SpaceAccess.placeAmongDrafts`. @param edits Returns undefined while they are unknown. */
+  placeOf(
+    write: Omit<DirectWrite, 'documents'>,
+    edits: () => readonly Edit[] | undefined,
+  ): DirectWritePlace | undefined {
+    const documents = () => {
+      const ids = edits()?.map(({ id }) => id)
+      return ids && documentNames(write.collection, ids)
+    }
+    return this.placeAmongDrafts({ ...write, documents })
   }
 
   /** Undefined if this database has to select the documents itself. */

@@ -117,6 +117,32 @@ export interface AmongDrafts {
   admitLater(): void
 }
 
+/** A function that takes longer for one document may be waiting for a later draft. */
+export const stalledMs = 1_000
+
+/** A write of documents outside transactions. */
+export interface DirectWrite {
+  readonly collection: string
+  readonly timeoutMs: number
+  /** The function of a transaction has called it, perhaps that of a draft. */
+  readonly isInner: boolean
+  /** It has its own place (`AmongDrafts`), but other writes queue before and behind it. */
+  readonly isByQuery: boolean
+  /** As `DraftDocuments.nameOf`. Undefined for a write by query, and while a schema runs. */
+  documents(): ReadonlySet<string> | undefined
+}
+
+/** The place of such a write among the built-in drafts of its documents. */
+export interface DirectWritePlace {
+  /** Resolves when the write may go on, at the latest when its time is over. Undefined: it may. */
+  earlier(): Promise<void> | undefined
+  /** An asynchronous schema has made its documents known. */
+  onNamed(): void
+  /** The write waits for the app's code until `work` settles. */
+  onAwait(work: Promise<unknown>): void
+  leave(): void
+}
+
 /** What the keys of collections stand for, by one catalog. */
 export interface RowLayout {
   isDocument(key: Uint8Array): boolean
@@ -186,6 +212,8 @@ export interface SpaceAccess {
   readonly transaction: KeySpace['transaction']
   /** As in `LayersAbove`. */
   amongDrafts(collection: string): AmongDrafts | undefined
+  /** As in `LayersAbove`. Undefined without drafts, and in a named space. */
+  placeAmongDrafts(write: DirectWrite): DirectWritePlace | undefined
   /** See `requireLevelIn`. */
   readonly requireLevel: RequireLevel
   /** Nothing that is written here is kept, so no index is built. */

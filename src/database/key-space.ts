@@ -133,6 +133,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       requireLevel: this.requireLevel,
       transaction: (fn, options) => this.transaction(fn, options),
       amongDrafts: collection => this.layers.amongDrafts?.(spaceRefOf(this).name, collection),
+      placeAmongDrafts: write => (spaceRefOf(this).name === '' ? this.layers.placeAmongDrafts?.(write) : undefined),
       live: (id, open, first, about) =>
         this.liveResults().get(id, { open, about }, this.layers.hasDrafts?.() ? undefined : first),
     })

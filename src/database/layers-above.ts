@@ -3,7 +3,13 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import type { Random } from '../platform.ts'
 import type { OpenSpool } from './backup/spool.ts'
-import type { AmongDrafts, CollectionLayer, DeclaredCollection } from './collection-layer.ts'
+import type {
+  AmongDrafts,
+  CollectionLayer,
+  DeclaredCollection,
+  DirectWrite,
+  DirectWritePlace,
+} from './collection-layer.ts'
 import type { StartLive } from './live-query-registry.ts'
 import type { ReadFallback } from './reader.ts'
 import type { TransferLayer } from './transfers.ts'
@@ -20,6 +26,8 @@ export interface LayersAbove<C = unknown> {
   readonly hasDrafts?: () => boolean
   /** Orders a write by query among the drafts that may touch its collection. */
   readonly amongDrafts?: (space: string, collection: string) => AmongDrafts
+  /** Orders any other write of documents among the built-in drafts of those. */
+  readonly placeAmongDrafts?: (write: DirectWrite) => DirectWritePlace
   /** If the database was opened with `offline`. */
   readonly fallback?: ReadFallback | undefined
   /** The database goes on with an unfinished merge by itself, and reports its errors here. */

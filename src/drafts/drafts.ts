@@ -142,6 +142,7 @@ export class Drafts extends Handle implements Live<readonly Draft[]> {
     const layers = {
       ...given,
       amongDrafts: this.driver.sender.queries.enter,
+      placeAmongDrafts: this.driver.sender.writes.enter,
       ...(offline === true && { fallback: new OfflineReads(core) }),
     }
     const { live } = layers

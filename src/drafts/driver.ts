@@ -83,7 +83,7 @@ const closingMs = 2_000
 const retryMs = 1_000
 /** How long to wait for a busy tab to announce what it has stored. */
 const newsMs = 5_000
-/** How long the tab that called a mutator has the sole right to run it (D31). */
+/** How long the tab that made a draft has the sole right to run it (D31). */
 const authorMs = 3_000
 
 export class DraftDriver implements SentDrafts {
@@ -101,7 +101,9 @@ export class DraftDriver implements SentDrafts {
   private readonly callHost: CallHost
   private readonly previewHost: PreviewHost
   private readonly timers = new Set<Cancel>()
-  /** `StoredDraft.author` of this handle, from its first call of a mutator on. */
+  /** `Author.handle`, from the first signed draft on. */
+  private handle: string | undefined
+  /** `StoredDraft.author` of this handle's mutators, from their first call on. */
   private author: Uint8Array | undefined
   private lock: OpeningLock | undefined
   /** Resolves when the defaults that previews have drawn so far are stored. */
@@ -175,10 +177,12 @@ export class DraftDriver implements SentDrafts {
 
   dispatch(input: Input<Call>): void {
     const { state } = this
-    const { size } = state.drafts
+    const [{ size }, undecided] = [state.drafts, state.undecided.size]
     const events: DatabaseEvent[] = []
     for (const effect of step(state, input)) this.perform(effect, events)
     if (state.drafts.size !== size || input.type === 'reach') this.onChange()
+    if (state.undecided.size < undecided || input.type === 'stalled' || input.type === 'closing')
+      this.sender.writes.review()
     // Last, because the app may answer with a draft.
     for (const event of events) this.options.onEvent?.(event)
   }
@@ -258,6 +262,7 @@ export class DraftDriver implements SentDrafts {
     const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()
     this.creators.describe(call, true)
+    this.sender.writes.holdBack(call)
     this.dispatch({ type: 'made', draft: call })
     const run = this.previewHost.mutators.get(mutator)
     if (run && collections)
@@ -265,15 +270,19 @@ export class DraftDriver implements SentDrafts {
     return call
   }
 
-  /** A built-in draft has its version and its names in its argument. */
+  /** A built-in draft needs an author only if another tab could run it (D31). */
   private signed(draft: NewDraft): NewDraft {
-    if (parseBuiltIn(draft.mutator) !== undefined) return draft
-    this.author ??= encodeAuthor({ handle: draft.id, fields: this.options.collections?.fields() ?? new Uint8Array() })
+    const { collections, elsewhere, outbox } = this.options
+    const isBuiltIn = parseBuiltIn(draft.mutator) !== undefined
+    if (isBuiltIn && (elsewhere !== undefined || outbox.openings === undefined)) return draft
+    this.handle ??= draft.id
+    if (isBuiltIn) return { ...draft, author: encodeAuthor({ handle: this.handle, fields: undefined }) }
+    this.author ??= encodeAuthor({ handle: this.handle, fields: collections?.fields() ?? new Uint8Array() })
     return { ...draft, author: this.author }
   }
 
   otherFieldsOf({ author, isOwn }: Call): Uint8Array | undefined {
-    if (author === undefined || isOwn) return undefined
+    if (author?.fields === undefined || isOwn) return undefined
     return equalBytes(author.fields, this.options.collections?.fields() ?? new Uint8Array()) ? undefined : author.fields
   }
 

@@ -119,6 +119,14 @@ for (const release of releasesWith('opfs-tabs')) {
         expect(await call(client, 'run', 'continueBoard')).toEqual([])
       })
 
+      test(`a ${second} tab sends the built-in draft that a ${first} one has left`, async ({ context }) => {
+        const staying = await start(context, second, { name: 'own', storage: 'opfs' })
+        const author = await start(context, first, { name: 'own', storage: 'opfs' })
+        await call(author, 'card', 'left')
+        await author.close()
+        await expect.poll(() => call(staying, 'cardCount')).toBe(1)
+      })
+
       test(`a ${second} tab takes over from a ${first} one without its site, and has WebRTC`, async ({ context }) => {
         const holder = await start(context, first, { name: 'own', storage: 'opfs' })
         const client = await start(context, second, { name: 'own', storage: 'opfs' })

@@ -1,4 +1,4 @@
-/** A mutator's draft means what its author's code, schema and screen have meant (D29 to D31). */
+/** A draft means what its author's code, schema and screen have meant (D29 to D31). */
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
@@ -176,6 +176,43 @@ describe('D31', () => {
     expect(await stored.count()).toBe(0)
     await sleep(2000)
     expect(await stored.count()).toBe(3)
+  })
+
+  const colours = (...all: string[]) => release(z.object({ id, colour: z.enum(all) }))
+  for (const isEncrypted of [false, true])
+    story('peer', `an older tab leaves db.draft to its author (encrypted: ${isEncrypted})`, first, async given => {
+      const older = await given.open(colours('red'), { isEncrypted })
+      const { db, send } = await given.open(colours('red', 'blue'), { isEncrypted })
+      void older.send()
+      const drafts = [
+        db.draft.notes.insert({ id: 1, colour: 'blue' }),
+        db.draft.notes.put({ id: 2, colour: 'blue' }),
+        older.db.draft.notes.put({ id: 3, colour: 'red' }),
+        db.draft.notes.update(2, { colour: 'blue' }),
+      ]
+      await given.sleep()
+      void send()
+      expect(await Promise.all(drafts.map(codeOf))).toEqual(['ok', 'ok', 'ok', 'ok'])
+    })
+
+  story('peer', 'another tab takes over all kinds of drafts at once', first, async ({ open, sleep, stored }) => {
+    const [frozen, other] = [await open(), await open()]
+    frozen.db.draft.notes.insert({ id: 1 })
+    frozen.db.mutate.sign(2)
+    frozen.db.draft.notes.insert({ id: 3 })
+    void other.send()
+    await sleep(2000)
+    expect(await stored.count()).toBe(0)
+    await sleep(2000)
+    expect(await stored.count()).toBe(3)
+  })
+
+  story('guest', 'any tab sends db.draft to a host at once', first, async ({ open, sleep, stored }) => {
+    const [frozen, other] = [await open(), await open()]
+    frozen.db.draft.notes.insert({ id: 1 })
+    void other.send()
+    await sleep(2000)
+    expect(await stored.count()).toBe(1)
   })
 })
 

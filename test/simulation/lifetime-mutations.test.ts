@@ -139,7 +139,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Progress',
     fault: 'the return of the network does not wake the sender',
-    likely: 'deleted-twice.json',
+    likely: 'merged-draft.json',
     needs: ['host', 'offline'],
     file: 'src/drafts/send/sender.ts',
     edits: [['      this.retries = 0\n      this.wake()', '']],

@@ -107,3 +107,6 @@ export class RecentDocuments {
 
 export const documentName = (collection: string, id: unknown): string =>
   `${collection.length} ${collection} ${typeof id} ${id instanceof Uint8Array ? keyText(id) : id}`
+
+export const documentNames = (collection: string, encodedIds: readonly Uint8Array[]): Set<string> =>
+  new Set(encodedIds.map(id => decodeKey(id)).flatMap(key => (key.ok ? documentName(collection, key.value[0]) : [])))

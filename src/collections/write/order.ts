@@ -8,6 +8,8 @@
  * asynchronous schema may make up or change the id. Then it waits in the lane of its document. A
  * call with many documents waits in all their lanes. It enters them at once, so no two calls wait
  * for each other. A write by query knows no ids, so it waits until all lanes are empty.
+ *
+ * A call that is first in its lanes may still wait for drafts (`drafts/send/direct-order.ts`).
  */
 
 import type { WrittenDocument } from '../../api/collection-types.ts'
@@ -20,6 +22,7 @@ import { aborted } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
+import type { DirectWrite, DirectWritePlace } from '../../database/collection-layer.ts'
 import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import type { Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -33,6 +36,7 @@ import { applyEdits, type Batch, type Outcome, type WriteTarget } from './write.
 interface Handle {
   readonly name: string
   readonly core: Pick<Data, 'clock'>
+  placeOf(write: Omit<DirectWrite, 'documents'>, edits: () => readonly Edit[] | undefined): DirectWritePlace | undefined
   writing(limits: Omit<Limits, 'signal'>, inner: readonly (InnerCall | undefined)[]): WriteTarget
 }
 
@@ -81,6 +85,8 @@ class Call {
   onAsync: OnAsync | undefined
   /** Is told when the call starts to wait for the app's code. */
   onAwait: ((work: Promise<unknown>) => void) | undefined
+  /** Undefined in a database without drafts. */
+  place: DirectWritePlace | undefined
   private cancelTimer: (() => void) | undefined
   private readonly onAbort: (() => void) | undefined
 
@@ -116,6 +122,14 @@ class Call {
     this.cancelTimer = undefined
   }
 
+  /** Undefined if it waits for no draft. If its time ends meanwhile, the write has the error. */
+  afterDrafts(): Promise<void> | undefined {
+    const earlier = this.place?.earlier()
+    if (earlier === undefined) return undefined
+    this.stopTimer()
+    return earlier.then(() => this.startTimer())
+  }
+
   succeed(written: Written): void {
     this.resolve(written)
     this.end()
@@ -130,6 +144,7 @@ class Call {
     this.state = 'over'
     this.stopTimer()
     if (this.onAbort !== undefined) this.limits.signal?.removeEventListener('abort', this.onAbort)
+    this.place?.leave()
     this.onOver?.()
   }
 }
@@ -151,10 +166,10 @@ export class WriteOrder {
   alone(
     handle: Handle,
     definition: Definition,
-    { timeoutMs, signal }: Pick<Limits, 'timeoutMs' | 'signal'>,
+    limits: Pick<Limits, 'timeoutMs' | 'signal' | 'inner'>,
     onAsync: OnAsync,
   ): Promise<() => void> {
-    const call = new Call(handle, { idempotencyKey: undefined, timeoutMs, allowsForSize: false, signal })
+    const call = new Call(handle, { ...limits, idempotencyKey: undefined, allowsForSize: false })
     call.onAsync = onAsync
     return new Promise((resolve, reject) => {
       call.result.catch(reject)
@@ -197,6 +212,12 @@ class Lanes {
   }
 
   add(call: Call, edit: Soon<Edit | ManyEdits> | undefined): void {
+    if (!(edit instanceof Promise)) call.edit = edit
+    const { timeoutMs, inner } = call.limits
+    call.place = call.handle.placeOf(
+      { collection: this.definition.name, timeoutMs, isInner: inner !== undefined, isByQuery: edit === undefined },
+      () => call.edit && ('edits' in call.edit ? call.edit.edits : [call.edit]),
+    )
     if (call.onAsync !== undefined)
       for (const [earlier, work] of this.awaiting) call.onAsync(work, earlier.limits.timeoutMs)
     // A call in a lane is earlier than all arriving ones.
@@ -209,11 +230,13 @@ class Lanes {
       edit.then(
         made => {
           call.edit = made
-          if (this.arriving.has(call)) this.admit()
+          if (!this.arriving.has(call)) return
+          call.place?.onNamed()
+          this.admit()
         },
         error => call.fail(error),
       )
-    } else call.edit = edit
+    }
     if (call.edit !== undefined && this.arriving.size === 0) return this.enter(call, call.edit)
     this.arriving.add(call)
     call.onOver = () => {
@@ -228,6 +251,7 @@ class Lanes {
     const end = () => this.awaiting.get(call) === waiting && this.awaiting.delete(call)
     this.awaiting.set(call, waiting)
     waiting.then(end, end)
+    call.place?.onAwait(waiting)
     return waiting
   }
 
@@ -267,6 +291,8 @@ class Lanes {
         call.takeLane = id => held.push(id) === ids.size && resolve()
       })
     }
+    const drafts = call.afterDrafts()
+    if (drafts !== undefined) await drafts
     if (call.state !== 'over') await call.inContext(() => manyWritten(this.definition, call, many))
     for (const id of held) {
       const waiting = this.lanes.get(id)!
@@ -281,7 +307,8 @@ class Lanes {
     for (let calls = nextIn(lane); calls.length > 0; calls = nextIn(lane)) {
       const { takeLane } = calls[0]!
       if (takeLane !== undefined) return takeLane(text)
-      lane.unshift(...(await written(this.definition, calls, this.pace)))
+      const drafts = calls[0]!.afterDrafts()
+      lane.unshift(...(await (drafts?.then(() => calls) ?? written(this.definition, calls, this.pace))))
     }
     this.lanes.delete(text)
     this.endIfIdle()
@@ -301,12 +328,17 @@ class Lanes {
   }
 }
 
-/** Takes the calls for the next write. An idempotency key names a write, so its call goes alone. */
+/**
+ * Takes the calls for the next write. An idempotency key names a write, so its call goes alone. So
+ * does a call that still has to wait for a draft, which may wait for the calls before it.
+ */
 function nextIn(lane: Call[]): readonly Call[] {
   const calls: Call[] = []
   let taken = 0
   for (const call of lane) {
-    const isAlone = call.state !== 'over' && (call.limits.idempotencyKey !== undefined || call.takeLane !== undefined)
+    const isAlone =
+      call.state !== 'over' &&
+      (call.limits.idempotencyKey !== undefined || call.takeLane !== undefined || call.place?.earlier() !== undefined)
     if (calls.length >= callsAtOnce || (isAlone && calls.length > 0)) break
     taken++
     if (call.state !== 'over') calls.push(call)

@@ -93,6 +93,8 @@ export class Call extends Handle implements Draft, Life {
   attempted: ReadonlySet<string> | undefined
   /** The mutator of a preview has not returned yet. It is not run again before it does. */
   isHanging = false
+  /** The sender has called its mutator, which has not returned yet. */
+  isRunning = false
 
   private readonly likelyCreators: readonly string[]
   private readonly likelyClaim: Claim | undefined

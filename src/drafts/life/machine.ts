@@ -24,8 +24,8 @@
  *     offline         no quorum, no host, or data are missing        the cluster can write
  *     paused          this tab wants the lock for other work         that work is done
  *     behind          it needs a draft that another tab has decided  this tab knows the outcome
- *     query           an earlier write by query might select it      that write ends (K31)
- *     author          another tab has called this mutator (D31)      that tab sends it, or after 3 s
+ *     query           an earlier direct write may touch its document that write ends (K31, K33)
+ *     author          another tab has made this draft (D31)          that tab sends it, or after 3 s
  *     creator         the host could not be told to skip it (D24)    its creator is decided
  *     generated id    it names an id that may get lost (D23)         that id's draft is decided
  *   recording         it depends on a read of this device's copy     that read ends
@@ -48,12 +48,13 @@
  * D25  The drafts made before the token of this opening are refused if it names another user.
  * D30  A built-in draft is refused if the commit of its creator has inserted another document in
  *      the place of the previewed one (`claims.ts`).
- * D31  Without a host, the handle that has called a mutator runs it, because it may have newer
- *      code. Any other one may if the draft has been next for some time: the author may be frozen.
+ * D31  Without a host, the handle that has made a draft runs it, because it may have newer code or
+ *      schemas. Any other one may if the draft has been next for some time: the author may be
+ *      frozen.
  *
  * Only the tab that makes a draft knows its token, and perhaps only that tab has shown a lost id.
  * So it stores such a draft under a lock, which it releases once its *veto* is ruled out or stored.
- * The same lock keeps other tabs from sending a draft that waits for a write by query.
+ * The same lock keeps other tabs from sending a draft that waits for a direct write.
  */
 
 import { assert, unreachable } from '../../base/assert.ts'
@@ -120,8 +121,10 @@ export const namedBy = <T>(draft: Life, byName: ReadonlyMap<unknown, T>): T[] =>
   byName.size === 0 ? [] : [...draft.names].flatMap(name => byName.get(name) ?? [])
 
 /** A mutator may touch other collections at its commit than in its preview. */
-export const mayTouch = ({ isOfApp, isSendable, target }: Life, { space, collection }: QueryWrite): boolean =>
-  isOfApp ? isSendable : space === '' && target?.collection === collection
+export function mayTouch({ isOfApp, isSendable, target }: Life, { space, collection, document }: QueryWrite): boolean {
+  if (document !== undefined) return target?.name === document
+  return isOfApp ? isSendable : space === '' && target?.collection === collection
+}
 
 /** Returns the status of each next draft. One that is ready counts as in flight from then on. */
 export function gate(state: View, { inFlight, attempted, canRecall }: Ahead): (next: StoredDraft) => Status {
@@ -473,7 +476,7 @@ class Turn<D extends Life> {
     // The author could not send the draft while offline, so its time starts again.
     draft.runner = 'author'
     if (isDecided(draft) || isCutOff(state)) return
-    for (const one of state.ofApp) if (one.author?.handle === draft.author!.handle) one.runner = 'any'
+    for (const one of state.undecided.added) if (one.author?.handle === draft.author!.handle) one.runner = 'any'
     this.effects.push({ type: 'wake' })
   }
 

@@ -59,10 +59,12 @@ export type Phase =
   | { readonly type: 'committed'; readonly outcome: Commit; readonly isReadable: boolean }
   | { readonly type: 'refused'; readonly outcome: Refusal }
 
-/** A running `updateMany` or `deleteMany` of this tab. */
+/** A running write by query of this tab, or another direct write that has a later draft. */
 export interface QueryWrite {
   readonly space: string
   readonly collection: string
+  /** As `Target.name`: the one document whose built-in drafts wait for it (K33). */
+  readonly document?: string
 }
 
 /** The record of one draft. Once it is listed, only `step` assigns to these fields. */
@@ -89,7 +91,7 @@ export interface Life {
   /** Base and creator are recorded while the draft goes through its phases, so it need not wait. */
   base: 'reading' | 'recorded'
   creator: 'likely' | 'checked' | 'recorded'
-  /** The writes by query that ran when the draft was made, and might select its writes (K31). */
+  /** The direct writes that ran when the draft was made, and that it waits for (K31, K33). */
   after: readonly QueryWrite[]
   /** Who may run the draft (D31). `awaited`: it is next, and its author's time is running. */
   runner: 'author' | 'awaited' | 'any'

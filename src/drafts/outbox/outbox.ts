@@ -43,7 +43,7 @@ export interface StoredDraft {
   readonly defaults?: StoredDefaults
   /** The name of an `OpeningLock`. The draft is not sent while that is held (D23, D25). */
   readonly opening?: string
-  /** See `author.ts`. Absent for a built-in draft, and up to release 0.5. */
+  /** See `author.ts`. Absent up to release 0.5, and for a built-in draft that needs none. */
   readonly author?: Uint8Array
 }
 

@@ -211,10 +211,12 @@ export class PeerChannel implements DraftChannel {
     const argument = await life.argumentOf(draft, 'here')
     tx.assertOpen()
     attempt.running = Promise.resolve(mutators.get(draft.mutator)!(tx, argument))
+    call.isRunning = true
     try {
       await attempt.running
       await (tx.isAcross ? tx.documentsWritten() : tx.finishDocuments())
     } finally {
+      call.isRunning = false
       // Checked after a failure too, which may be due to a field that only the author declares.
       authorCheck?.assertKnown()
     }

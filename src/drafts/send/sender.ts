@@ -31,6 +31,7 @@ import type { Reach } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import type { DraftChannel, DraftRecord, DraftsElsewhere } from './channel.ts'
+import { DirectOrder } from './direct-order.ts'
 import { ExecutedWatermark } from './executed-watermark.ts'
 import type { Holdups } from './holdups.ts'
 import { PeerChannel } from './peer-channel.ts'
@@ -80,6 +81,7 @@ export class Sender {
   private options: SenderOptions
   readonly watermark: ExecutedWatermark
   readonly queries: QueryOrder
+  readonly writes: DirectOrder
   private readonly unsubscribe: () => void
   private state: State = { type: 'idle' }
   /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
@@ -96,15 +98,24 @@ export class Sender {
     this.options = options
     this.watermark = new ExecutedWatermark(options.core, options.outbox.id)
     this.queries = new QueryOrder(options.life)
+    this.writes = new DirectOrder({
+      life: options.life,
+      clock: options.core.clock,
+      outbox: options.outbox,
+      isSending: () => this.state.type === 'sending',
+    })
     this.unsubscribe = options.core.subscribe(status => {
       this.status = status
       const { cluster } = status
       if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
       const reach = reachOf(status, options.room)
-      if (reach === options.life.state.reach) return
-      this.kept = undefined
-      options.life.dispatch({ type: 'reach', reach })
-      if (reach === 'nowhere') return
+      const isNew = reach !== options.life.state.reach
+      if (isNew) {
+        this.kept = undefined
+        options.life.dispatch({ type: 'reach', reach })
+      }
+      this.writes.onStatus(cluster.health)
+      if (!isNew || reach === 'nowhere') return
       if (cluster.health === 'ok' && this.watermark.reached === undefined) void this.watermark.catchUp()
       this.retries = 0
       this.wake()
@@ -253,7 +264,7 @@ export class Sender {
     return {
       hasMutator: mutators.has(mutator),
       writes: call?.isOfApp ? call.defaults.writes : [],
-      fields: call?.author !== undefined && (life.otherFieldsOf(call) ?? true),
+      fields: call?.author?.fields !== undefined && (life.otherFieldsOf(call) ?? true),
       creator: creator?.isDecided === false ? creator.stored?.serial : undefined,
       claim: call?.claim,
     }
@@ -285,6 +296,7 @@ export class Sender {
     const obstacle = limit ?? error.code
     this.obstacle = obstacle
     this.queries.onFailing(id, error)
+    if (permanent.includes(error.code)) this.writes.onStuck(id)
     if (permanent.includes(error.code)) holdups.onFailing(id, error)
     else if (limit !== undefined || this.retries >= silentRetries)
       holdups.onFailing(id, error, () => this.obstacle === obstacle && !isCutOff(life.state))

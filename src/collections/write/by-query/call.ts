@@ -14,6 +14,7 @@ import { flag, idempotencyKeyOf, inState, invalid, readOptions, shown, signalOf 
 import { endsWithin } from '../../../core-ports/pause.ts'
 import { timeoutClock } from '../../../core-ports/timeout-clock.ts'
 import { unlessAborted } from '../../../database/abort.ts'
+import { stalledMs } from '../../../database/collection-layer.ts'
 import { type Patience, paced } from '../../../database/pacing.ts'
 import { innerCall } from '../../../database/transaction/inner-writes.ts'
 import type { Fields } from '../../format/layout.ts'
@@ -34,8 +35,6 @@ const keysWanted = batchOpsMax / 2
 const bytesWanted = { peer: 2 * 1024 * 1024, guest: 128 * 1024 } as const
 /** The time that a batch may take beyond the fastest one. A host rations the time for rules. */
 const msWanted = { peer: 2_500, guest: 500 } as const
-/** A function that takes longer for one document may be waiting for a later draft. */
-const stalledMs = 1_000
 
 export class QueryCall {
   private readonly space: CollectionSpace
@@ -68,7 +67,8 @@ export class QueryCall {
     const { options, signal } = this.patience
     const untilMs = timeoutClock(space.core.clock).now() + options.timeoutMs
     // A mutator that writes through `db` would wait for its own draft.
-    const drafts = innerCall(space.core) === undefined ? space.amongDrafts(definition.name) : undefined
+    const inner = innerCall(space.core)
+    const drafts = inner === undefined ? space.amongDrafts(definition.name) : undefined
     let admitWrites: (() => void) | undefined
     const admitLater = (): void => {
       admitWrites?.()
@@ -87,7 +87,12 @@ export class QueryCall {
       admitIfStalled(result)
     }
     try {
-      admitWrites = await space.order.alone(space, definition, { timeoutMs: options.timeoutMs, signal }, admitIfStalled)
+      admitWrites = await space.order.alone(
+        space,
+        definition,
+        { timeoutMs: options.timeoutMs, signal, inner },
+        admitIfStalled,
+      )
       if (drafts?.earlier !== undefined) await this.awaitDrafts(drafts.earlier, untilMs)
       const write = reportingAsync(this.write, onAsync)
       // A direct write would time out behind many batches, but a draft can wait.

@@ -240,8 +240,7 @@ export class Tab {
     const name = `adds ${id}${opening ? ` under ${opening}` : ''}`
     const add = (tab: Tab): void => {
       const stored = tab.world.add(tab, id, opening)
-      if (tab.world.scene.kind === 'peer' && !tab.world.plan(id).write)
-        tab.other.leftToAuthor = including(tab.other.leftToAuthor, id)
+      if (tab.world.scene.kind === 'peer') tab.other.leftToAuthor = including(tab.other.leftToAuthor, id)
       tab.later(`learns the serial of ${id}`, tab => {
         tab.dispatch({ type: 'read', draft: id, stored })
         tab.wake()

@@ -125,7 +125,7 @@ export class World<Tab extends Inhabitant<Tab>> {
       target: write && { collection: 'notes', id: 1, name: 'note', write },
       creators: creator ? [creator] : [],
       claim: hasClaim ? { creator, checksum: previewed, at: 0, count: 1, previewed: [previewed] } : undefined,
-      author: write ? undefined : { handle: `${author}` },
+      author: { handle: `${author}` },
       names: new Set(needs && !write ? [needs] : []),
       shownIds: fate === 'draws the id again' ? [shownId(id)] : [],
       wouldBeRefused: undefined,
@@ -134,7 +134,7 @@ export class World<Tab extends Inhabitant<Tab>> {
       base: source === 'own' && write === 'update' ? 'reading' : 'recorded',
       creator: creator && source !== 'found' && kind !== 'guest' ? 'likely' : 'recorded',
       after: [],
-      runner: source === 'new' && !write && kind === 'peer' ? 'author' : 'any',
+      runner: source === 'new' && kind === 'peer' ? 'author' : 'any',
       veto: undefined,
     }
   }

@@ -1,0 +1,131 @@
+/** Direct writes beside pending drafts of their documents. Up to 0.6, neither waited. */
+import { expect, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import type { Database } from '../../../src/api/types.ts'
+import { until } from '../board-content.ts'
+import { type Package, type Setting, testProgram } from './program.ts'
+
+const schema = z.object({ id: z.number(), text: z.string() })
+type Note = z.infer<typeof schema>
+const notesOf = ({ collection }: Package) => ({ notes: collection({ schema, key: 'id' }) })
+type App = Database<ReturnType<typeof notesOf>, { run: number }>
+
+const three = [1, 2, 3].map(id => ({ id, text: '' }))
+const textsOf = async (db: App) => (await db.collections.notes.find()).map(({ text }) => text)
+/** A call with this limit outlasts the test if it waits for half of its time. */
+const patient = { timeoutMs: 3_600_000 }
+
+async function alone({ harmony, site }: Setting, mutators: object = {}) {
+  const db = await site.peer<App>(harmony, 'alone', {
+    collections: notesOf(harmony),
+    mutators,
+    offline: true,
+    onEvent() {},
+  })
+  await db.collections.notes.putMany(three)
+  return db
+}
+
+async function hosted({ harmony, site }: Setting, access: 'member' | 'guest', mutators: object = {}) {
+  const [listener, collections] = [await site.listen(), notesOf(harmony)]
+  const rules = {
+    version: 1,
+    collections,
+    authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
+    access: () => access,
+    members: { write: 'deny' },
+    ...(access === 'guest' && { read: () => ({ notes: true }) }),
+    write: { notes: { collection: 'notes', allow: () => true } },
+  }
+  const start = () => site.host(harmony, 'host', { rules } as never, listener)
+  const host = await start()
+  await host.rooms.create('home')
+  const db = await site.user<App>(harmony, 'ada', listener, { collections, mutators, offline: true, onEvent() {} })
+  await db.collections.notes.putMany(three)
+  async function disconnect(): Promise<void> {
+    await host.close()
+    await until('the page is offline', () => db.cluster.status().health === 'no-quorum')
+  }
+  return { db, disconnect, start }
+}
+
+for (const access of ['member', 'guest'] as const)
+  testProgram('0.6', `a ${access} falls back to drafts when its writes find no host`, async setting => {
+    const { db, disconnect, start } = await hosted(setting, access)
+    const { notes } = db.collections
+    await disconnect()
+    const drafts = [db.draft.notes.update(1, { text: 'a' })]
+    const options = { timeoutMs: 50 }
+    for (const write of [
+      () => notes.update(1, { text: 'b' }, options),
+      () => notes.putMany(three, options),
+      () => notes.delete(1, options),
+    ]) {
+      await expect(write()).rejects.toMatchObject({ code: 'TIMEOUT', maybeCommitted: false })
+      drafts.push(db.draft.notes.update(1, { text: `${drafts.length}` }))
+    }
+    await start()
+    await Promise.all(drafts.map(({ committed }) => committed))
+    expect(await textsOf(db)).toEqual(['3', '', ''])
+  })
+
+testProgram('0.6', 'a mutator writes through db, ahead of a draft and a write of that document', async setting => {
+  const warning = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  onTestFinished(() => warning.mockRestore())
+  const run = () => db.collections.notes.put({ id: 1, text: 'inner' }, patient)
+  const db: App = await alone(setting, { run })
+  const mutating = db.mutate.run(0)
+  await mutating.kept
+  const draft = db.draft.notes.update(1, { text: 'a' })
+  await Promise.all([mutating.committed, draft.committed, db.collections.notes.update(1, { text: 'a' }, patient)])
+})
+
+testProgram('0.6', 'a mutator awaits a direct write that has a draft behind the mutator', async setting => {
+  let writing: Promise<unknown> | undefined
+  const db = await alone(setting, { run: () => writing })
+  const drafts = [db.mutate.run(0), db.draft.notes.update(1, { text: 'a' })]
+  writing = db.collections.notes.putMany(
+    [1, 2].map(id => ({ id, text: 'a' })),
+    patient,
+  )
+  await Promise.all(drafts.map(({ committed }) => committed))
+  expect(await textsOf(db)).toEqual(['a', 'a', ''])
+})
+
+testProgram('0.6', 'the function of an update awaits a draft, and a write behind a draft', async setting => {
+  const db = await alone(setting)
+  const { notes } = db.collections
+  const logged = async (note: Note) => {
+    await db.draft.notes.update(2, { text: 'log' }).committed
+    db.draft.notes.update(3, { text: 'log' })
+    await notes.update(3, { text: 'log' }, patient)
+    return { ...note, text: 'a' }
+  }
+  await Promise.all([notes.update(1, logged as never, patient), db.draft.notes.update(1, { text: 'a' }).committed])
+  expect(await textsOf(db)).toEqual(['a', 'log', 'log'])
+})
+
+testProgram('0.6', 'an app writes directly while a mutator of its former release is stuck', async setting => {
+  const { harmony, site } = setting
+  const open = (mutators: object) =>
+    site.peer<App>(harmony, 'alone', { collections: notesOf(harmony), mutators, onEvent() {} })
+  const former = await open({ run: () => new Promise(() => {}) })
+  await former.mutate.run(0).kept
+  await former.close()
+  const db = await open({ other() {} })
+  db.draft.notes.put({ id: 1, text: 'a' })
+  await db.collections.notes.putMany(three, patient)
+  await db.collections.notes.update(1, { text: 'b' }, patient)
+  expect(await textsOf(db)).toEqual(['b', '', ''])
+})
+
+testProgram('0.6', 'a database is closed right after a draft and a write of one document', async setting => {
+  const db = await alone(setting)
+  db.draft.notes.update(1, { text: 'a' })
+  const writing = db.collections.notes.update(1, { text: 'a' }, patient).then(
+    () => 'ok',
+    ({ code }) => code,
+  )
+  await db.close()
+  expect(['ok', 'CLOSED']).toContain(await writing)
+})
