@@ -4,7 +4,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Committed, ReadOptions, WriteOptions } from './call-types.ts'
 import type { Live } from './live-types.ts'
 import type { LockOption } from './lock-option.ts'
-import type { Changes } from './operator-types.ts'
+import type { Changes, UpsertChanges } from './operator-types.ts'
 import type { Element, Field, FieldNames, Include, Included, Including, Indexable, Query } from './query-types.ts'
 import type { LiveTotalsOf, Summable, TotalDefinition, TotalsOf, TotalTypes } from './total-types.ts'
 
@@ -88,9 +88,10 @@ export interface CollectionDefinition<
   Q = unknown,
   R = unknown,
   Totals = unknown,
+  Key extends string = string,
 > {
   readonly schema: StandardSchemaV1
-  readonly key: string
+  readonly key: Key
   readonly indexes?: Readonly<Record<string, unknown>>
   readonly references?: R
   readonly totals?: Readonly<Record<string, TotalDefinition>>
@@ -131,7 +132,8 @@ export type DefineCollection = <
   Field<Output<S>, K>,
   Query<Output<S>, Field<Output<S>, K>, I, keyof R>,
   R,
-  TotalTypes<Output<S>, D>
+  TotalTypes<Output<S>, D>,
+  K & string
 >
 
 /** The documents of a definition: `type Todo = Document<typeof todos>`. */
@@ -243,7 +245,7 @@ export interface CollectionReader<T, Id, Q, Options = ReadOptions, Refs = NoName
 export type DocumentWriteOptions = Omit<WriteOptions, 'ifVersion'>
 
 /** The calls that write the documents of a collection. */
-export interface CollectionWriter<T, New, Id, Written, Options> {
+export interface CollectionWriter<T, New, Id, Written, Options, Key extends string = string> {
   /**
    * Adds a new document, after checking it against your schema. Fails with `EXISTS` if there is a
    * document with this id.
@@ -254,7 +256,7 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
    */
   insert(document: New, options?: Options): Promise<Written>
   /**
-   * Inserts a document, or replaces the one with its id (an upsert).
+   * Inserts a document, or replaces the one with its id. To keep its other fields, use `upsert`.
    * @example
    * ```ts
    * await db.collections.tasks.put({ id: 'milk', title: 'Buy oat milk' })
@@ -290,6 +292,16 @@ export interface CollectionWriter<T, New, Id, Written, Options> {
    * ```
    */
   update(id: Id, change: Partial<T> | Changes<T, New> | ((document: T) => New), options?: Options): Promise<Written>
+  /**
+   * Updates a document, or inserts it with the defaults of the schema if there is none. Each
+   * required field needs a plain value, even if the document exists. An operator starts from the
+   * field's default.
+   * @example
+   * ```ts
+   * await db.collections.tasks.upsert('tea', { title: 'Buy green tea' })
+   * ```
+   */
+  upsert(id: Id, change: UpsertChanges<T, New, Key>, options?: Options): Promise<Written>
   /**
    * Deletes a document. Does nothing if there is no document with this id.
    * @example
@@ -338,7 +350,7 @@ interface QueryWriter<T, New, Q, Options> {
   deleteMany(query: Q & { filter?: (document: T) => boolean }, options?: Options): Promise<{ count: number }>
 }
 
-/** The result of `insert`, `put` and `update`. */
+/** The result of `insert`, `put`, `update` and `upsert`. */
 export interface WrittenDocument<T> extends Committed {
   /** As it was stored, with the defaults of the schema. */
   document: T
@@ -348,9 +360,9 @@ export interface WrittenDocument<T> extends Committed {
  * The documents of one collection, such as `db.collections.tasks`. Select them with a
  * {@link Query}. For writes that work offline, use `db.draft`.
  */
-export interface Collection<T, New, Id, Q, Refs = NoNames>
+export interface Collection<T, New, Id, Q, Refs = NoNames, Key extends string = string>
   extends CollectionReader<T, Id, Q, ReadOptions, Refs>,
-    CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions>,
+    CollectionWriter<T, New, Id, WrittenDocument<T>, DocumentWriteOptions, Key>,
     QueryWriter<T, New, Q, QueryWriteOptions> {
   /** Returns a live query with related documents. It also updates when an included one changes. */
   live<const I extends Include<Refs>>(query: Q & Including<Refs, I>): Live<readonly Included<T, Refs, I>[]>
@@ -383,9 +395,9 @@ export interface Collection<T, New, Id, Q, Refs = NoNames>
  * Documents inside a transaction. Its reads see what it has written. The commit waits for writes
  * that were not awaited, and fails if one of them does.
  */
-export interface TransactionCollection<T, New, Id, Q, Refs = NoNames>
+export interface TransactionCollection<T, New, Id, Q, Refs = NoNames, Key extends string = string>
   extends CollectionReader<T, Id, Q, ReadOptions & LockOption, Refs>,
-    CollectionWriter<T, New, Id, T, never>,
+    CollectionWriter<T, New, Id, T, never, Key>,
     QueryWriter<T, New, Q, never> {}
 
 /** The collections as the function of a live result reads them. */
@@ -432,12 +444,12 @@ export type Row<C, N extends keyof C, I extends Include<ReferredBy<C, C[N]>>> = 
 
 export type Collections<C> = {
   readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id, infer Q, infer R>
-    ? Collection<T, New, Id, Q, Referred<C, R>> & TotalsOf<C[N], ReadOptions> & LiveTotalsOf<C[N]>
+    ? Collection<T, New, Id, Q, Referred<C, R>, C[N]['key']> & TotalsOf<C[N], ReadOptions> & LiveTotalsOf<C[N]>
     : never
 }
 
 export type TransactionCollections<C> = {
   readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id, infer Q, infer R>
-    ? TransactionCollection<T, New, Id, Q, Referred<C, R>> & TotalsOf<C[N], ReadOptions & LockOption>
+    ? TransactionCollection<T, New, Id, Q, Referred<C, R>, C[N]['key']> & TotalsOf<C[N], ReadOptions & LockOption>
     : never
 }

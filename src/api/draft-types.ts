@@ -3,7 +3,7 @@
 import type { ErrorCode } from '../base/errors.ts'
 import type { Committed } from './call-types.ts'
 import type { CollectionDefinition } from './collection-types.ts'
-import type { Changes } from './operator-types.ts'
+import type { Changes, UpsertChanges } from './operator-types.ts'
 
 /** Why a draft is refused. */
 export interface DraftRefusal {
@@ -58,7 +58,7 @@ export interface DocumentDraft<T> extends Draft {
  * The optimistic writes of one collection, such as `db.draft.tasks`. Each returns immediately,
  * works offline, and throws `VALIDATION` for what the schema refuses.
  */
-export interface DraftCollection<T, New, Id> {
+export interface DraftCollection<T, New, Id, Key extends string = string> {
   /**
    * Adds a new document optimistically. The draft is refused if there is a document with this id.
    * @example
@@ -81,6 +81,16 @@ export interface DraftCollection<T, New, Id> {
    */
   update(id: Id, change: Partial<T> | Changes<T, New>): Draft
   /**
+   * Updates a document optimistically, or inserts it if there is none at the commit. So devices
+   * that create one document offline keep each other's fields. Each required field needs a plain
+   * value.
+   * @example
+   * ```ts
+   * db.draft.tasks.upsert('tea', { title: 'Buy green tea' })
+   * ```
+   */
+  upsert(id: Id, change: UpsertChanges<T, New, Key>): Draft
+  /**
    * Deletes a document optimistically. Does nothing if there is no document with this id.
    * @example
    * ```ts
@@ -92,6 +102,6 @@ export interface DraftCollection<T, New, Id> {
 
 export type DraftCollections<C> = {
   readonly [N in keyof C]: C[N] extends CollectionDefinition<infer T, infer New, infer Id>
-    ? DraftCollection<T, New, Id>
+    ? DraftCollection<T, New, Id, C[N]['key']>
     : never
 }

@@ -64,3 +64,22 @@ type Removal<T> = string extends keyof T ? undefined : never
 export type Changes<T, New = T> = {
   [F in keyof T]?: T[F] | NewList<T[F], InputAt<New, F>> | OperatorOf<T[F], InputAt<New, F>> | Removal<T>
 }
+
+type OutputAt<T, F> = T extends unknown ? (F extends keyof T ? T[F] : never) : never
+
+/** The input of a coercing schema is `unknown`, which would also admit an operator. */
+type PlainValue<Input, Output> = unknown extends Input ? Output : Input
+
+type FieldsBeside<T, New, Key> = {
+  [F in keyof New as F extends Key ? never : F]:
+    | PlainValue<New[F], OutputAt<T, F>>
+    | (Record<never, never> extends Pick<New, F> ? OperatorOf<OutputAt<T, F>, InputAt<New, F>> : never)
+}
+
+/**
+ * The fields of an upsert: a value for each required one except the id, and a value or an operator
+ * for any other. A type that does not know the name of the id demands none.
+ */
+export type UpsertChanges<T, New, Key extends string = string> = string extends Key
+  ? Partial<New> | Changes<T, New>
+  : FieldsBeside<T, New, Key> & { [F in Key]?: OutputAt<T, F> }

@@ -41,6 +41,7 @@ import { QueryCall } from './write/by-query/call.ts'
 import { queryWriteOf } from './write/by-query/query-write.ts'
 import { deleteOf, type Edit, insertOf, putOf, updateOf } from './write/edits.ts'
 import { type ManyEdits, manyOf } from './write/many-edits.ts'
+import { upsertOf } from './write/upsert.ts'
 
 type Written = WrittenDocument<Fields>
 
@@ -165,6 +166,11 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Database.put`. */
   update(id: unknown, change: unknown, options?: DocumentWriteOptions): Promise<Written> {
     return this.write(options, () => updateOf(this.definition, id, change))
+  }
+
+  /** @throws VALIDATION, UNIQUE, EXISTS for a hidden document, and as `Database.put`. */
+  upsert(id: unknown, change: unknown, options?: DocumentWriteOptions): Promise<Written> {
+    return this.write(options, defaults => upsertOf(this.definition, id, change, defaults))
   }
 
   /** @throws As `Database.delete`. */

@@ -49,6 +49,7 @@ import { manyOf } from './write/many-edits.ts'
 import { ManyWrite } from './write/many-write.ts'
 import { WriteQueue } from './write/queue.ts'
 import type { UniqueClaims } from './write/unique-claims.ts'
+import { upsertOf } from './write/upsert.ts'
 import { applyEdits, resultOf, type WriteTarget } from './write/write.ts'
 
 type Options = ReadOptions & LockOption
@@ -236,6 +237,11 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Transaction.put`. */
   update(id: unknown, change: unknown): Promise<Fields> {
     return this.write(() => updateOf(this.definition, id, change, this.part.access.defaults))
+  }
+
+  /** @throws VALIDATION, UNIQUE, and as `Transaction.put`. */
+  upsert(id: unknown, change: unknown): Promise<Fields> {
+    return this.write(() => upsertOf(this.definition, id, change, this.part.access.defaults))
   }
 
   /** @throws As `Transaction.delete`. */

@@ -26,8 +26,11 @@ export interface DeclaredCollection {
   readonly version: number
 }
 
-/** The calls of `db.draft`. */
+/** The mutators behind `db.draft`. */
 export type DraftedWrite = 'insert' | 'put' | 'update' | 'delete'
+
+/** The calls of `db.draft`. An upsert is stored as an update with `orInsert` (D37). */
+export type DraftCall = DraftedWrite | 'upsert'
 
 /** What such a call stores (`collections/drafted/argument.ts`). */
 export interface DraftedArgument {
@@ -35,6 +38,7 @@ export interface DraftedArgument {
   readonly document?: object
   readonly id?: unknown
   readonly change?: object
+  readonly orInsert?: object
   readonly names?: object
   readonly input?: object
   readonly creators?: readonly string[]
@@ -63,7 +67,7 @@ export interface DraftTarget {
 }
 
 /** Returns undefined for a draft that this code cannot run. */
-export type DraftTargets = (collection: string, write: DraftedWrite, argument: unknown) => DraftTarget | undefined
+export type DraftTargets = (collection: string, write: DraftCall, argument: unknown) => DraftTarget | undefined
 
 export interface DocumentRef {
   readonly collection: string
@@ -158,7 +162,7 @@ export interface CollectionLayer<C> {
   /** @throws VALIDATION, INVALID_KEY */
   draftedArgument(
     collection: string,
-    write: DraftedWrite,
+    write: DraftCall,
     given: readonly unknown[],
     pending?: PendingChanges,
   ): DraftedArgument

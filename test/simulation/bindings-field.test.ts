@@ -132,6 +132,16 @@ test('the draft that creates the document stays', async () => {
   expect((await cluster.run(bob.collections.trips.get('thun')))?.notes).toBe('abc')
 })
 
+test('the upserts of a new document leave one draft, which no update withdraws', async () => {
+  const { cluster, db, bob, field, type, reconnect } = await devices('upserts')
+  const notes = field(notes => db.draft.trips[notes.length < 4 ? 'upsert' : 'update']('thun', { notes }))
+  await type(notes, 'abcde')
+  expect(db.drafts.current).toMatchObject([{ args: { orInsert: { notes: 'abc' } } }, { state: 'kept' }])
+  await cluster.run(bob.collections.trips.upsert('thun', { title: 'Lake' }))
+  await reconnect()
+  expect(await cluster.run(bob.collections.trips.get('thun'))).toMatchObject({ notes: 'abcde', title: 'Lake' })
+})
+
 test('no draft is withdrawn while the device is connected', async () => {
   const { cluster, db, field, reconnect } = await devices('online')
   cluster.heal()

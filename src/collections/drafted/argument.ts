@@ -11,14 +11,14 @@
  * `previewed` from `previewedIn`, `left` from `leftBy`, `defaulted` from `defaultedIn`, `filled`
  * from `fillingsOf`, and `refused` from `refusalsOf`. An update has `input` with the fields that
  * `change` has as output. `drafts/record/creators.ts` may add `creators`. A delete has `names` only
- * to say `isBlind`. For operators, see D28.
+ * to say `isBlind`. For operators, see D28, and for an upsert, D37.
  */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { equalBytes } from '../../base/bytes.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
-import type { DraftedArgument, DraftedWrite, PendingChanges } from '../../database/collection-layer.ts'
+import type { DraftCall, DraftedArgument, PendingChanges } from '../../database/collection-layer.ts'
 import { operandsOf, packOperators } from '../../database/drafted-operators.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
@@ -34,7 +34,9 @@ import { takenChange, withoutOperators } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import { carriedOut, invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
+import { assertFields } from '../write/upsert.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
+import { orInsertOf } from './or-insert.ts'
 import { fillingsOf, outputOf } from './output.ts'
 import { previewedIn } from './previewed.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
@@ -46,7 +48,7 @@ const inputBytesMax = 4096
 /** @throws VALIDATION, INVALID_KEY */
 export function draftedArgument(
   definition: Definition,
-  write: DraftedWrite,
+  write: DraftCall,
   [first, second]: readonly unknown[],
   recent: RecentDocuments,
   pending: PendingChanges = () => [],
@@ -70,6 +72,7 @@ export function draftedArgument(
   encodeId(first, key)
   if (write === 'delete')
     return { version, id: first, ...(recent.isUnseen(name, first) && { names: { isBlind: true } }) }
+  if (write === 'upsert') assertFields(second)
   if (typeof second === 'function')
     throw invalid('a draft is stored, and a function cannot be; pass the changed fields, or write a mutator')
   if (typeof second !== 'object' || second === null || isArray(second))
@@ -86,7 +89,8 @@ export function draftedArgument(
   )
   const defaulted = defaultedIn(definition, change)
   const filled = fillingsOf(definition, first, change, () => seen(first))
-  const declared = namesOf(definition, write, first, change, recent)
+  const inserted = write === 'upsert' && { orInsert: orInsertOf(definition, first, change, filled) }
+  const declared = namesOf(definition, 'update', first, change, recent)
   const variants = (declared['variants'] ?? []) as Variant[]
   assertChange(definition, first, given, variants)
   const refused = refusalsOf(definition, given, variants)
@@ -98,7 +102,7 @@ export function draftedArgument(
     ...(refused.length > 0 && { refused }),
   }
   warnOfStripped(definition, withoutOperators(given))
-  const argument = packOperators({ version, id: first, change, names })
+  const argument = packOperators({ version, id: first, change, names, ...inserted })
   const inputs = Object.keys(withoutOperators(output)).map(field => [field, given[field]])
   const input = Object.fromEntries(inputs)
   const bytes = inputs.length === 0 ? undefined : encoded(input)

@@ -23,6 +23,7 @@ import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
 import { namesFor, namesOfDraft, tagsAgainst, withoutLeft } from './names.ts'
+import { eitherOf } from './or-insert.ts'
 import { withFillings } from './output.ts'
 import { doubtBy } from './previewed.ts'
 import { assertNotRefused } from './refusals.ts'
@@ -50,6 +51,14 @@ export function draftedEdit(
     const message = `the draft is for version ${from} of "${name}", and this code has version ${version}; update it`
     throw new HarmonyError('VERSION_MISMATCH', message)
   }
+  const { orInsert, ...update } = argument as Fields
+  if (write === 'update' && orInsert !== undefined)
+    return eitherOf(
+      definition,
+      id,
+      () => draftedEdit(definition, 'insert', { version: from, document: orInsert }),
+      () => draftedEdit(definition, 'update', update, defaults),
+    )
   if (write === 'insert') {
     if (from === version) return insertedOf(definition, fields)
     return migrated(fields, from, definition).then(document => insertedOf(definition, document))

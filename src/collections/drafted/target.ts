@@ -3,7 +3,7 @@
  */
 
 import { onlyOf } from '../../core-ports/own-row.ts'
-import type { DraftedWrite, DraftTarget } from '../../database/collection-layer.ts'
+import type { DraftCall, DraftTarget } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import { collectionIn, decodeCatalog } from '../format/catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
@@ -22,13 +22,14 @@ import { documentName, type RecentDocuments } from './recent-documents.ts'
 export function targetOf(
   definition: Definition,
   recent: RecentDocuments,
-  write: DraftedWrite,
+  write: DraftCall,
   packed: unknown,
 ): DraftTarget | undefined {
   const { name, key } = definition
   const argument = unpackOperators(packed)
   const version = fieldOf(argument, 'version')
-  const fields = write === 'delete' ? {} : fieldOf(argument, write === 'update' ? 'change' : 'document')
+  const isChange = write === 'update' || write === 'upsert'
+  const fields = write === 'delete' ? {} : fieldOf(argument, isChange ? 'change' : 'document')
   if (typeof version !== 'number' || version > definition.version || !isRecord(fields)) return undefined
   const id = fieldOf(argument, 'id') ?? fields[key]
   const isOld = version < definition.version
@@ -84,7 +85,8 @@ export function targetOf(
     },
     after(base, made) {
       if (write === 'insert') return base ?? fields
-      if (write === 'delete' || (write === 'update' && base === undefined)) return undefined
+      if (write === 'delete') return undefined
+      if (isChange && base === undefined) return fieldOf(argument, 'orInsert') as Fields | undefined
       try {
         return withoutUndefined({ ...applied(definition, base, fields), ...made })
       } catch {

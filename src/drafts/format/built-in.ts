@@ -5,11 +5,12 @@
  */
 import type { Transaction } from '../../api/types.ts'
 import { invalid } from '../../core-ports/options.ts'
-import type { DraftedArgument, DraftedWrite, DraftedWriter } from '../../database/collection-layer.ts'
+import type { DraftCall, DraftedArgument, DraftedWrite, DraftedWriter } from '../../database/collection-layer.ts'
 import type { NewDraft } from '../outbox/outbox.ts'
 import { decodeArgument } from './arguments.ts'
 
 const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
+const draftCalls: readonly DraftCall[] = [...draftedWrites, 'upsert']
 
 const builtInName = (collection: string, write: DraftedWrite): string => `draft.${collection}.${write}`
 
@@ -66,15 +67,15 @@ const refusedCalls = ['insertMany', 'putMany', 'updateMany', 'deleteMany'].map(c
  */
 export function draftCollections(
   collections: readonly string[],
-  argumentOf: (collection: string, write: DraftedWrite, given: readonly unknown[]) => DraftedArgument,
+  argumentOf: (collection: string, write: DraftCall, given: readonly unknown[]) => DraftedArgument,
   call: (mutator: string, argument: DraftedArgument) => object,
 ): object {
   const callsOf = (collection: string) =>
-    draftedWrites.map(write => [
+    draftCalls.map(write => [
       write,
       (...given: readonly unknown[]) => {
         const argument = argumentOf(collection, write, given)
-        const draft = call(builtInName(collection, write), argument)
+        const draft = call(builtInName(collection, write === 'upsert' ? 'update' : write), argument)
         const { document } = argument
         return document === undefined ? draft : Object.assign(draft, { document })
       },

@@ -77,6 +77,7 @@ import type {
   Refusal,
   ShownId,
   State,
+  Target,
   Trace,
 } from './state.ts'
 
@@ -212,6 +213,9 @@ function losesClaim({ claim }: Life, outcomeOf: (id: string) => Outcome | undefi
 /** False if `dependentsOf` would find none. Most commits then need not wait for any read. */
 export const mayHaveDependents = (state: View, decisions: readonly Decision[]): boolean =>
   decisions.some(({ outcome }) => 'reason' in outcome || (outcome.inserted !== undefined && state.documents.size > 0))
+
+/** Such a draft commits whether its document exists or not. */
+export const isPutOrUpsert = ({ write }: Target): boolean => write === 'put' || write === 'upsert'
 
 /** An update fails by itself if its document is absent. */
 const failsWithout = ({ target }: Life, { collection, value, isUnique }: ShownId): boolean =>
@@ -702,7 +706,8 @@ class Turn<D extends Life> {
     const document = this.state.documents.get(name)!
     const before = document.origin
     const isThere = before !== undefined && before.write !== 'delete' && before.draft.wouldBeRefused === undefined
-    if (write === 'insert' ? isThere : write === 'put' && draft.creators.length > 0) return
+    if (isThere && (write === 'insert' || write === 'upsert')) return
+    if (draft.creators.length > 0 && isPutOrUpsert(draft.target)) return
     document.origin = { draft, write, isDeleted: write === 'delete' || before?.isDeleted === true }
   }
 }

@@ -20,14 +20,12 @@ const placesOf = (change: object): (string | undefined)[] =>
     return inner.length === 0 ? undefined : inner.map(place => place && step + place)
   })
 
-const isUpsert = (call: Call): boolean => 'orInsert' in (call.argument() as object)
-
 /** True if `next` sets all that `former` sets, and no draft of any tab lies between the two. */
 export function overwrites(next: Call, former: Call): boolean {
   if (next.isDecided || former.isDecided || former.stored === undefined) return false
-  if (next.stored?.serial !== former.stored.serial + 1 || next.mutator !== former.mutator) return false
-  if (next.target?.write !== 'update' || next.target.name !== former.target?.name) return false
-  if (isUpsert(next) !== isUpsert(former)) return false
+  if (next.stored?.serial !== former.stored.serial + 1) return false
+  if (next.target?.write !== 'update' && next.target?.write !== 'upsert') return false
+  if (next.target.write !== former.target?.write || next.target.name !== former.target.name) return false
   const [places, before] = [next, former].map(({ args }) => placesOf((args as DraftedArgument).change!).sort())
   return !places!.includes(undefined) && JSON.stringify(places) === JSON.stringify(before)
 }

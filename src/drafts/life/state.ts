@@ -1,6 +1,6 @@
 /** The state of `machine.ts`, with one record for each draft, and its inputs and effects. */
 import type { Watermark } from '../../core-ports/serial-gaps.ts'
-import type { DocumentRef, DraftedWrite } from '../../database/collection-layer.ts'
+import type { DocumentRef, DraftCall } from '../../database/collection-layer.ts'
 import type { Author } from '../outbox/author.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import type { Claim, Inserted } from './claims.ts'
@@ -34,7 +34,7 @@ export interface Decision<O extends Outcome = Outcome> {
 
 /** The document of a built-in draft. */
 export interface Target extends DocumentRef {
-  readonly write: DraftedWrite
+  readonly write: DraftCall
   /** As `DraftDocuments.nameOf`. */
   readonly name: string
 }
@@ -102,7 +102,7 @@ export interface Life {
 /** The last built-in draft that deletes a document, or may create it. */
 export interface Origin<D> {
   readonly draft: D
-  readonly write: DraftedWrite
+  readonly write: DraftCall
   /** A waiting draft deletes the committed document. */
   readonly isDeleted: boolean
 }

@@ -22,6 +22,7 @@ import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
+import { isPutOrUpsert } from '../life/machine.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
@@ -79,7 +80,7 @@ interface Step {
   /** The names of the documents that an insert or a mutator has created. */
   readonly created?: Iterable<string> | null | undefined
   readonly inserted?: Call['inserted']
-  /** The name of the document that a put may create. Its run does not tell. */
+  /** The name of the document that a put or an upsert may create. Its run does not tell. */
   readonly put?: string | undefined
   /** The era of the defaults with which the draft ran. */
   readonly era: number
@@ -296,7 +297,7 @@ export class Preview {
       if (!call.isOwn) this.saving.push(saving)
     }
     if (ops.length === 0) return { call, trace, ops, refusal, era }
-    const put = call.target?.write === 'put' && !call.isOnSeen ? call.target.name : undefined
+    const put = call.target && isPutOrUpsert(call.target) && !call.isOnSeen ? call.target.name : undefined
     return { call, trace, ops, refusal, era, created: call.created, inserted: call.inserted, put }
   }
 }

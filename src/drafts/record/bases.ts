@@ -82,7 +82,7 @@ const namedBy = ({ target, args }: Call): string[] | undefined =>
 
 /** The fields that these drafts may write into the document of a later update. True: any. */
 function writtenBy(earlier: readonly Call[], { target }: Call): KeptBase['refused'] {
-  if (target?.write !== 'update') return undefined
+  if (target?.write !== 'update' && target?.write !== 'upsert') return undefined
   const names = united(...earlier.filter(one => one.isOfApp || one.target?.name === target.name).map(namedBy))
   return names?.length === 0 ? undefined : (names ?? true)
 }
@@ -286,7 +286,8 @@ export class Bases {
       const [shown] = run.filter(call => wanted.has(call)).map(call => call.edit!.takeShown())
       const stored = hasData ? await run[0]!.edit!.read(entriesOf).catch(unknown) : undefined
       // What the page has shown before a pending insert may have been deleted since.
-      const isCreated = hasData && !hasBase(run[0]!.mutator)
+      // After an upsert without a base, it shows `orInsert`, which must not become that base.
+      const isCreated = run[0]!.target!.write === 'upsert' ? !wanted.has(run[0]!) : hasData && !hasBase(run[0]!.mutator)
       const first = stored ?? run[0]!.defaults.base.document ?? (isCreated ? undefined : await shown?.().catch(unknown))
       let document = first
       for (const call of run) {

@@ -9,6 +9,8 @@
  * mutator whose argument names the id counts as a creator: a needless refusal loses less than a
  * write to another user's document.
  *
+ * An upsert means the document with its id, whichever user has created that. So it is no creator.
+ *
  * Other tabs read the copy too, because they may send the draft first. But one that hears of it
  * late reads a newer copy. So a shared outbox also stores that a creator was right, and that holds.
  */
@@ -17,6 +19,7 @@ import { comparable } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
 import { checksumOf, claimOf, isDisplaced } from '../life/claims.ts'
 import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
+import { isPutOrUpsert } from '../life/machine.ts'
 import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import type { ShownCreator } from '../preview/preview.ts'
@@ -91,12 +94,12 @@ export class Creators {
     const meant = origin?.write === 'delete' && origin.draft.wouldBeRefused === undefined ? origin.draft.creators : []
     if (mutator === undefined && meant.length > 0)
       return [...this.life.state.undecided.all.filter(({ id }) => meant.includes(id)), ...this.possible(target, true)]
-    if (origin === undefined || origin.write === 'delete')
-      return mutator === undefined ? this.possible(target, origin !== undefined) : [mutator]
+    if (origin === undefined || origin.write === 'delete' || origin.write === 'upsert')
+      return mutator === undefined ? this.possible(target, origin?.isDeleted === true) : [mutator]
     if (mutator !== undefined && !origin.isDeleted) return [mutator]
     const { draft: call, write, isDeleted } = origin
-    // The first put would have replaced any document, so the second one needs no creator either.
-    if (write === 'put' && target.write === 'put') return []
+    // The first put would have replaced any document, so the second write needs no creator either.
+    if (write === 'put' && isPutOrUpsert(target)) return []
     return (!isDeleted && this.isKnown(target, call)) || call.wouldBeRefused !== undefined ? [] : [call]
   }
 
@@ -114,16 +117,16 @@ export class Creators {
    * and the draft that created the shown one may just have been refused for that.
    */
   private shownCreator(target: Target): Call | undefined {
-    const { name, write } = target
-    const call = this.host.shownCreator(name)?.call
+    const call = this.host.shownCreator(target.name)?.call
     if (call === undefined) return undefined
     if (call.phase.type === 'committed') {
       const claim = this.claimOn(call, target)
       return claim && isDisplaced(claim, call.phase.outcome.inserted) ? call : undefined
     }
-    // A put may be the app's second attempt.
-    if (call.isDecided && write === 'put' && call.code !== 'EXISTS') return undefined
-    const isReplaced = (this.originOf(target)?.draft ?? call) !== call
+    // A put or an upsert may be the app's second attempt.
+    if (call.isDecided && isPutOrUpsert(target) && call.code !== 'EXISTS') return undefined
+    const origin = this.originOf(target)
+    const isReplaced = origin !== undefined && origin.draft !== call && (origin.write !== 'upsert' || origin.isDeleted)
     // A guest's screen takes an id for free although the page has read its document in another way.
     // But a mutator may have deleted that one.
     return isReplaced || (this.isKnown(target, call) && !this.hasMutators) ? undefined : call
@@ -170,7 +173,8 @@ export class Creators {
         documents.known.settle(name, isRefused ? 'not created' : 'written')
     if (call.target === undefined) return
     const { name, write } = call.target
-    const wasPreview = write === 'update' ? call.creators.length > 0 : write === 'put' && !call.isOnSeen
+    const isDependent = (write === 'update' || write === 'upsert') && call.creators.length > 0
+    const wasPreview = isDependent || (isPutOrUpsert(call.target) && !call.isOnSeen)
     if (!isRefused) documents.known.settle(name, write === 'delete' ? 'deleted' : 'written')
     else if (write === 'insert' || wasPreview) documents.known.settle(name, 'not created')
   }

@@ -2,7 +2,13 @@
 import { isHarmonyError } from '../../base/errors.ts'
 import { readOptions } from '../../core-ports/options.ts'
 import type { Backend } from '../../core-ports/ports.ts'
-import type { CollectionLayer, DocumentRef, DraftDocuments, Fields } from '../../database/collection-layer.ts'
+import type {
+  CollectionLayer,
+  DocumentRef,
+  DraftDocuments,
+  DraftedArgument,
+  Fields,
+} from '../../database/collection-layer.ts'
 import { parseBuiltIn } from '../format/built-in.ts'
 import type { Target } from '../life/state.ts'
 
@@ -36,8 +42,9 @@ export class DeviceDocuments {
     const builtIn = parseBuiltIn(mutator)
     const key = builtIn && this.keyOf(builtIn.collection)
     if (builtIn === undefined || key === undefined) return undefined
-    const { document, id = document?.[key] } = (argument ?? {}) as { id?: unknown; document?: Fields }
-    const { collection, write } = builtIn
+    const { document, orInsert, id = (document as Fields | undefined)?.[key] } = (argument ?? {}) as DraftedArgument
+    const { collection } = builtIn
+    const write = orInsert === undefined ? builtIn.write : 'upsert'
     return { collection, write, id, name: this.known.nameOf({ collection, id }) }
   }
 

@@ -46,7 +46,7 @@ export function firstEdits(
       const { id, change, document } = unpackOperators(packed)
       return write === 'put' ? put(document) : update(id, change)
     }
-    return [name, silent({ update, put, drafted })]
+    return [name, silent({ update, upsert: update, put, drafted })]
   })
   try {
     const tx = silent({ collections: Object.fromEntries(recorders), who })

@@ -61,6 +61,9 @@ export const mutators = {
   async vote(tx: AppTransaction, { id, name }: { id: string; name: string }) {
     await tx.collections.tasks.update(id, { votes: patch({ [name]: increment(1) }) })
   },
+  async sign(tx: AppTransaction, { id, name }: { id: string; name: string }) {
+    await tx.collections.tasks.upsert(id, { owner, rank: 0, votes: patch({ [name]: increment(1) }) })
+  },
   take: (tx: AppTransaction, count: number) => tx.add(['k', 'a'], -count, { min: 0 }),
   stock: async (tx: AppTransaction, line: Line) => void (await tx.collections.lines.insert(line)),
   async prune(tx: AppTransaction, rank: number) {

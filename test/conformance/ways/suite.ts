@@ -28,6 +28,7 @@ import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
 import { totalRules } from './totals.ts'
+import { upsertRules } from './upserts.ts'
 import { eventually, lacksOf, type Way, type WayName, ways } from './ways.ts'
 
 export interface WayRule {
@@ -316,6 +317,7 @@ const rules: readonly WayRule[] = [
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },
   { title: 'WAY7 a Blob in a draft is shown, and committed', needs: 'drafts', run: blobsInDrafts },
   ...operatorRules,
+  ...upsertRules,
   ...totalRules,
   ...manyRules,
   ...queryRules,

@@ -1,0 +1,64 @@
+/** What the draft of an upsert has beyond that of an update (D37). */
+
+import { equalBytes } from '../../base/bytes.ts'
+import { invalid } from '../../core-ports/options.ts'
+import { encodeId, type Fields } from '../format/layout.ts'
+import type { StoredBytes } from '../format/stored-document.ts'
+import { fieldOf, isSame } from '../format/values.ts'
+import type { Definition } from '../schema/definitions.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { merged, withoutOperators } from '../schema/operators.ts'
+import { awaited, carriedOut, type Soon, type Steps } from '../schema/validation.ts'
+import type { Place } from '../schema/watched-fields.ts'
+import type { Edit } from '../write/edits.ts'
+import { newDocument } from '../write/upsert.ts'
+import { withFillings } from './output.ts'
+
+/**
+ * Returns `orInsert` as it is stored. Both branches get the ids and times that the call has drawn.
+ * @param change With the output of the schema.
+ * @param filled From `fillingsOf`.
+ * @throws VALIDATION
+ */
+export function orInsertOf(definition: Definition, id: unknown, change: Fields, filled: readonly unknown[]): Fields {
+  const documentOf = (fields: Fields): Fields => {
+    const made = carriedOut(newDocument(definition, id, fields))
+    if (!(made instanceof Promise)) return made
+    made.catch(() => {})
+    throw invalid(
+      `db.draft.${definition.name}.upsert returns at once, but this schema is asynchronous; write a mutator`,
+    )
+  }
+  const completed = (start: Fields): Fields => {
+    const isDeclared = (place: Place, field: string): boolean =>
+      !fieldsOf(definition).strips(place, field, merged(start, change), 'every')
+    return withFillings(filled, start, change, isDeclared)
+  }
+  const document = documentOf(filled.length === 0 ? change : completed(documentOf(withoutOperators(change))))
+  return Object.fromEntries(
+    Object.entries(document).map(([name, value]) => [name, isSame(value, fieldOf(change, name)) ? undefined : value]),
+  )
+}
+
+/**
+ * Makes only the edit that the stored document needs, so the other one cannot fail the draft.
+ * @throws INVALID_KEY
+ */
+export function eitherOf(
+  definition: Definition,
+  id: unknown,
+  insert: () => Soon<Edit>,
+  update: () => Soon<Edit>,
+): Edit {
+  const encoded = encodeId(id, definition.key)
+  let inserting: Soon<Edit> | undefined
+  let updating: Soon<Edit> | undefined
+  function* deciding(current: Fields | undefined, stored?: StoredBytes): Steps<Fields | undefined> {
+    if (current === undefined) inserting ??= insert()
+    else updating ??= update()
+    const edit = yield* awaited((current === undefined ? inserting : updating)!)
+    if (!equalBytes(edit.id, encoded)) throw invalid(`this is no draft of db.draft.${definition.name}.upsert`)
+    return yield* awaited(edit.decide(current, stored))
+  }
+  return { id: encoded, kind: 'update', decide: (...found) => carriedOut(deciding(...found)) }
+}
