@@ -104,6 +104,18 @@ describe.each(['peer', 'guest'] as const)('%s', kind => {
           }
     })
 
+  story(kind, 'an upsert waits, and is waited for', async ({ open, sleep, texts }) => {
+    const { draft, notes } = await open({ sendMs: 200 })
+    await Promise.all([draft.upsert(4, { text: 'a' }).committed, notes.upsert(4, { text: 'b' })])
+    const slowly = (one: Note) => sleep(600).then(() => one)
+    await Promise.all([
+      notes.update(1, slowly as never),
+      notes.upsert(1, { text: 'c' }),
+      draft.upsert(1, { text: 'd' }).committed,
+    ])
+    expect(await texts()).toEqual(['d', '', '', 'b'])
+  })
+
   story(kind, 'each call sees the one before it', async ({ open, texts }) => {
     const { draft, notes } = await open({ sendMs: 200 })
     const calls = await Promise.all([
