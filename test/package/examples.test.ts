@@ -42,7 +42,7 @@ beforeAll(() => {
   mkdirSync(join(folder, 'node_modules'))
   symlinkSync(root, join(folder, 'node_modules', 'harmonydb'), 'junction')
   for (const { path, text } of components) writeFileSync(path, text)
-  for (const name of ['@types', 'react', 'vite', 'vue', 'zod', 'abstract-level', 'keyv'])
+  for (const name of ['@types', 'react', 'vite', 'vue', 'zod', 'abstract-level', 'keyv', 'fractional-indexing'])
     symlinkSync(join(root, 'node_modules', name), join(folder, 'node_modules', name), 'junction')
   for (const { at, text } of programs) {
     mkdirSync(join(folder, `example-${at}`))
