@@ -10,13 +10,14 @@ import type { CoreReadOptions } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { unlessAborted } from '../database/abort.ts'
 import { Handle } from '../database/handle.ts'
+import type { LiveResult } from '../database/live-result.ts'
 import { paced } from '../database/pacing.ts'
 import { EntriesReader, readFrom } from '../database/reader.ts'
 import { CoreStateReader } from '../database/snapshot.ts'
 import { innerCall } from '../database/transaction/inner-writes.ts'
 import { encodeId, type Fields } from './format/layout.ts'
 import { storedFields } from './format/stored-document.ts'
-import { fieldOf } from './format/values.ts'
+import { copyOf, fieldOf } from './format/values.ts'
 import { editable, noteRead } from './inference/migrated-document.ts'
 import { LiveCount } from './live/count.ts'
 import { LiveDocuments, type LiveDocumentsOptions } from './live/query.ts'
@@ -203,7 +204,10 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
   liveOne(id: unknown, options?: Pick<GivenQuery, 'include'>): Live<Fields | null> {
     encodeId(id, this.definition.key)
     const { include } = optionsOf(options, { include: 1 })
-    return this.liveDocuments('one', { gte: id, lte: id, include }, ([one = null]) => one) as Live<Fields | null>
+    const live = this.liveDocuments('one', { gte: id, lte: id, include }, ([one = null]) => one) as LiveResult
+    const { edited } = this.definition
+    if (include === undefined && edited !== undefined) live.wanted ??= { collection: edited, id: copyOf(id) }
+    return live as Live<Fields | null>
   }
 
   /** @throws As `live`. */

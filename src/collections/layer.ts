@@ -8,7 +8,7 @@ import { DocumentCollection } from './collection.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { draftDocuments } from './drafted/documents.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
-import { targetOf, updatedAtOnce } from './drafted/target.ts'
+import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
 import { AuthorFields } from './inference/author-fields.ts'
 import { loadOverMigration } from './inference/loaded.ts'
@@ -83,7 +83,12 @@ export function layerOf<C extends CollectionDefinitions>(
         isOfGuest: !builds,
         sliced: total => sliced(access.core, total),
         hasLoaded: access.isPreview ? access.core.hasLoaded : undefined,
-        edited: { name: one.name, key: one.key, updated: (document, change) => updatedAtOnce(one, document, change) },
+        edited: {
+          name: one.name,
+          key: one.key,
+          updated: (document, change) => updatedAtOnce(one, document, change),
+          inserted: input => insertedAtOnce(one, input),
+        },
         recent: access.name === '' && !access.isPreview ? recent : undefined,
       }))
       const nameOf = (collection: string): string => `${access.name.length} ${access.name}${collection}`

@@ -724,8 +724,11 @@ export interface Backend extends Data, Presences {
 export interface LiveOverlay {
   /** The components that render results. The page of the results sets it. */
   views: { exist(): boolean; tell(): void } | undefined
-  /** Returns the same object until the value or the edits change. */
-  apply(value: unknown): unknown
+  /**
+   * Returns the same object until the value or the edits change.
+   * @param wanted As `LiveResult.wanted`.
+   */
+  apply(value: unknown, wanted?: object): unknown
   /** Drops edits, by default those that the feed has passed on. False if there were none. */
   retire(upTo?: number): boolean
 }

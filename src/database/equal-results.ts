@@ -42,6 +42,14 @@ export interface EditedCollection {
   readonly key: string
   /** Returns a new document, or undefined if the schema refuses the change. */
   updated(document: Fields, change: Fields): Fields | undefined
+  /** Returns the document that an insert would store, or undefined if that is not known at once. */
+  inserted(input: Fields): Fields | undefined
+}
+
+/** The document of a `liveOne`. While it is absent, the result's value cannot tell. */
+export interface WantedDocument {
+  readonly collection: EditedCollection
+  readonly id: unknown
 }
 
 const collections = new WeakMap<object, EditedCollection>()

@@ -8,6 +8,7 @@ import { isCacheMiss } from '../core-ports/cache-miss.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import type { CoreOp, CoreSnapshot, Data, LiveOverlay } from '../core-ports/ports.ts'
 import type { RangeSet } from '../core-ports/range-set.ts'
+import type { WantedDocument } from './equal-results.ts'
 import { Handle } from './handle.ts'
 import type { LiveFunctions } from './live-functions.ts'
 
@@ -95,6 +96,8 @@ export class LiveResult extends Handle implements Live<unknown> {
   /** The listeners of components. */
   readonly views = new Set<() => void>()
   overlay: LiveOverlay | undefined
+  /** Set if the result is one document as it is stored, or `null`. */
+  wanted: WantedDocument | undefined
   /** Set before the first read. */
   scripts: ResultScripts | undefined
   value: unknown
@@ -195,7 +198,7 @@ export class LiveResult extends Handle implements Live<unknown> {
 
   /** For the bindings: the result with the optimistic edits. */
   readonly view = {
-    current: (): unknown => (this.overlay === undefined ? this.current : this.overlay.apply(this.current)),
+    current: (): unknown => (this.overlay === undefined ? this.current : this.overlay.apply(this.current, this.wanted)),
     subscribe: (listener: () => void): (() => void) => {
       const stop = this.subscribe(listener)
       this.views.add(listener)

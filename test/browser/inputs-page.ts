@@ -7,6 +7,9 @@ import * as vue from '../../integrations/bindings/vue.ts'
 import { open } from '../../platform/browser/page/entry.ts'
 import { collections, mutators } from './inputs-app.ts'
 
+/** It stays undefined while the document is loading. */
+const orElse = <T>(note: T | null, absent: T): T => (note === null ? absent : note)
+
 /** Returns the ids of the inputs. Each shows the document with its id. */
 export async function mount(host?: string): Promise<string[]> {
   const where = host === undefined ? { offline: true } : { cluster: { host, room: 'hall', create: true } }
@@ -14,15 +17,17 @@ export async function mount(host?: string): Promise<string[]> {
   const { notes } = db.collections
   const ids = ['one', 'put', 'mutator', 'row', 'function', 'index', 'vue']
   for (const id of ids) await notes.put({ id, text: '<>', parent: 'one' })
+  const absent = { id: 'first', text: '<>' }
   const onInput = ({ target }: { readonly target: unknown }): void => {
     const { id, value: text } = target as HTMLInputElement
-    if (id === 'put') db.draft.notes.put({ id, text })
+    if (id === 'put' || id === absent.id) db.draft.notes.put({ id, text })
     else if (id === 'mutator') db.mutate.rename({ id, text })
     else db.draft.notes.update(id, { text })
   }
   const Inputs = () =>
     [
       react.useLive(notes.liveOne('one')),
+      orElse(react.useLive(notes.liveOne(absent.id)), absent),
       ...(react.useLive(notes.live())?.filter(({ id }) => id === 'put' || id === 'mutator') ?? []),
       react.useLive(notes.live({ include: { parent: true } }))?.find(({ id }) => id === 'row'),
       react.useLive(db.live(['nested'], async state => ({ note: await state.collections.notes.get('function') })))
@@ -42,5 +47,5 @@ export async function mount(host?: string): Promise<string[]> {
       note.value && element('input', { id: 'vue', value: note.value.text, title: keys.value, onInput: listeners })
   }
   createApp({ setup }).mount(box())
-  return ids
+  return [...ids, absent.id]
 }

@@ -15,7 +15,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { placeOf } from '../schema/field-tree.ts'
 import { applied, withoutOperators } from '../schema/operators.ts'
 import { carriedOut, probed } from '../schema/validation.ts'
-import { replacedOf, updateOf } from '../write/edits.ts'
+import { insertOf, replacedOf, updateOf } from '../write/edits.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
 /** Undefined if this code cannot run the draft. */
@@ -107,6 +107,18 @@ async function asStored(definition: Definition, base: Fields, committed: Fields 
   const newer = (await strippedOf(committed)).map(placeOf)
   const stripped = (await strippedOf(base)).filter(path => !newer.some(place => isSame(place, placeOf(path))))
   return stripped.reduce(withoutFieldAt, base)
+}
+
+/** As `EditedCollection.inserted`. */
+export function insertedAtOnce(definition: Definition, input: Fields): Fields | undefined {
+  try {
+    const edit = insertOf(definition, input)
+    if (!(edit instanceof Promise)) return edit.likely
+    edit.catch(() => {})
+  } catch {
+    // The preview reports what is wrong with the draft.
+  }
+  return undefined
 }
 
 /** As `EditedCollection.updated`. */

@@ -4,13 +4,17 @@ import type { Transaction } from '../../api/types.ts'
 import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import type { DeclaredCollection, Fields } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
+import type { EditedCollection } from '../../database/equal-results.ts'
 import { byName } from '../format/by-name.ts'
 import type { AnyMutator } from '../send/sender.ts'
 
 export interface FirstEdit {
   readonly collection: string
   readonly id: unknown
-  readonly fields: Fields
+  /** What it sets in a document that exists. Undefined for an insert. */
+  readonly fields: Fields | undefined
+  /** Returns the document that it makes of an absent one. Undefined for an update. */
+  readonly create: ((collection: EditedCollection) => Fields | undefined) | undefined
 }
 
 const never = (): Promise<never> => new Promise(() => {})
@@ -37,16 +41,25 @@ export function firstEdits(
   const edits: FirstEdit[] = []
   const silent = (known: Fields) => byName<unknown>(() => never, known)
   const recorders = declared.map(({ name, key }) => {
-    const update = (id: unknown, fields: Fields | undefined) => {
-      if (typeof fields === 'object') edits.push({ collection: name, id, fields: repeatable(fields) })
+    const record = (id: unknown, fields: Fields | undefined, create?: FirstEdit['create']) => {
+      const changed = typeof fields === 'object' ? repeatable(fields) : undefined
+      if (changed || create) edits.push({ collection: name, id, fields: changed, create })
       return never()
     }
-    const put = (document: Fields | undefined) => update(document?.[key], document)
+    const update = (id: unknown, fields: Fields | undefined) => record(id, fields)
+    const put = (input: Fields) => record(input?.[key], input, one => one.inserted(input))
+    const insert = (input: Fields) => record(input?.[key], undefined, one => one.inserted(input))
+    const upsert = (id: unknown, fields: Fields) =>
+      record(id, fields, one =>
+        Object.values(fields).some(isOperator) ? undefined : one.inserted({ ...fields, [key]: id }),
+      )
+    // The schema has run at the call (D10).
     const drafted = (write: string, packed: Readonly<Record<string, Fields>>) => {
-      const { id, change, document } = unpackOperators(packed)
-      return write === 'put' ? put(document) : update(id, change)
+      const { id, change, document, orInsert } = unpackOperators(packed)
+      if (document === undefined) return record(id, change, orInsert && (() => orInsert))
+      return record(document[key], write === 'put' ? document : undefined, () => document)
     }
-    return [name, silent({ update, upsert: update, put, drafted })]
+    return [name, silent({ update, put, insert, upsert, drafted })]
   })
   try {
     const tx = silent({ collections: Object.fromEntries(recorders), who })

@@ -1,14 +1,14 @@
 /**
  * Edits of drafts that no preview shows yet. A preview is asynchronous, but React resets a
  * controlled input at the end of its event, and Vue at its next rendering. So components get these
- * edits during the call. Only fields of shown documents change: order, counts and sums follow with
- * the preview.
+ * edits during the call. Only fields of shown documents change, and `liveOne` gets a new document.
+ * The rows of lists, counts and sums follow with the preview.
  */
 
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import type { Data, LiveOverlay } from '../../core-ports/ports.ts'
 import type { Fields } from '../../database/collection-layer.ts'
-import { collectionOf, mapDocuments, noteOrigin, originOf } from '../../database/equal-results.ts'
+import { collectionOf, mapDocuments, noteOrigin, originOf, type WantedDocument } from '../../database/equal-results.ts'
 import type { Call } from '../life/call.ts'
 import type { FirstEdit } from './first-edits.ts'
 
@@ -25,6 +25,15 @@ interface DocumentEdit {
   readonly fields: readonly FieldEdit[]
   /** The results so far, so that memoized components keep their props. */
   readonly edited: WeakMap<Fields, Fields>
+}
+
+/** An edit that creates its document, if that is absent. */
+interface Creation {
+  readonly sequence: number
+  readonly call: Call
+  readonly create: NonNullable<FirstEdit['create']>
+  /** What `create` has returned. It may draw defaults, so it is called once. */
+  made?: { readonly document: Fields | undefined }
 }
 
 /** Components hear of further edits of one turn together, because each time they visit all rows. */
@@ -50,6 +59,8 @@ export class OptimisticEdits implements LiveOverlay {
   previewed = 0
   private readonly clock: Data['clock']
   private readonly documents = new Map<string, DocumentEdit>()
+  /** In order, by the names of their documents. */
+  private readonly creations = new Map<string, Creation[]>()
   private readonly authors = new WeakMap<object, Call>()
   private results = new WeakMap<object, unknown>()
   private notices = 0
@@ -58,22 +69,23 @@ export class OptimisticEdits implements LiveOverlay {
     this.clock = clock
   }
 
-  get isEmpty(): boolean {
-    return this.documents.size === 0
-  }
-
   /** @param find Is called only if components render results. */
   add(call: Call, find: () => readonly FirstEdit[]): void {
     if (this.views?.exist() !== true) return
     const edits = find()
     if (edits.length === 0) return
     const sequence = ++this.sequence
-    for (const edit of edits) {
-      const name = nameOf(edit.collection, edit.id)
+    for (const { collection, id, fields: changed, create } of edits) {
+      const name = nameOf(collection, id)
+      if (create !== undefined) {
+        if (!this.creations.has(name)) this.creations.set(name, [])
+        this.creations.get(name)!.push({ sequence, call, create })
+      }
+      if (changed === undefined) continue
       const fields = (this.documents.get(name)?.fields ?? []).filter(
-        ({ field }) => !Object.hasOwn(edit.fields, field) || isOperator(edit.fields[field]),
+        ({ field }) => !Object.hasOwn(changed, field) || isOperator(changed[field]),
       )
-      for (const [field, value] of Object.entries(edit.fields)) fields.push({ sequence, field, value })
+      for (const [field, value] of Object.entries(changed)) fields.push({ sequence, field, value })
       this.documents.set(name, { call, fields, edited: new WeakMap() })
     }
     this.results = new WeakMap()
@@ -81,8 +93,12 @@ export class OptimisticEdits implements LiveOverlay {
     if (this.notices <= noticesPerTurn) this.views.tell()
   }
 
-  apply(value: unknown): unknown {
-    if (this.isEmpty || typeof value !== 'object' || value === null) return value
+  apply(value: unknown, wanted?: WantedDocument): unknown {
+    if (value === null && wanted !== undefined && this.creations.size > 0) {
+      if (!this.results.has(wanted)) this.results.set(wanted, this.created(wanted))
+      return this.results.get(wanted)
+    }
+    if (this.documents.size === 0 || typeof value !== 'object' || value === null) return value
     if (!this.results.has(value)) this.results.set(value, mapDocuments(value, this.edited))
     return this.results.get(value)
   }
@@ -96,6 +112,12 @@ export class OptimisticEdits implements LiveOverlay {
       else continue
       this.results = new WeakMap()
     }
+    for (const [name, creations] of this.creations) {
+      const left = creations.filter(({ sequence }) => sequence > upTo)
+      if (left.length === 0) this.creations.delete(name)
+      else this.creations.set(name, left)
+      if (left.length < creations.length) this.results = new WeakMap()
+    }
     return results !== this.results
   }
 
@@ -107,6 +129,21 @@ export class OptimisticEdits implements LiveOverlay {
     const areLeft = this.notices > noticesPerTurn
     this.notices = 0
     if (areLeft) this.views?.tell()
+  }
+
+  /** The first creation, with the edits after it. */
+  private created({ collection, id }: WantedDocument): Fields | null {
+    const name = nameOf(collection.name, id)
+    const [first] = this.creations.get(name) ?? []
+    if (first === undefined) return null
+    first.made ??= { document: first.create(collection) }
+    const edit = this.documents.get(name)
+    const later = edit?.fields.filter(({ sequence }) => sequence > first.sequence) ?? []
+    let { document } = first.made
+    if (later.length > 0) for (const change of changesOf(later)) document &&= collection.updated(document, change)
+    document ??= first.made.document
+    if (document !== undefined) this.authors.set(document, later.length > 0 ? edit!.call : first.call)
+    return document ?? null
   }
 
   /** @param row A document, perhaps with included ones in the place of ids. */

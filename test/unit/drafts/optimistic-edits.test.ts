@@ -1,7 +1,7 @@
 /** What components render between the call of a draft and its preview. */
 import { expect, it } from 'vitest'
 import { z } from 'zod'
-import type { Transaction } from '../../../src/api/types.ts'
+import type { Draft, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
 import type { LiveResult } from '../../../src/database/live-result.ts'
 import { offlineDevice, shownBy } from './device.ts'
@@ -68,4 +68,73 @@ it('draftOf finds no draft for a value that cannot be stored', async () => {
   const { id } = db.mutate.save('new')
   const [row] = await shownBy(list, rows => rows[0]!.title === 'new')
   expect([db.draftOf(row)?.id, db.draftOf({ ...row, onClick() {} })]).toEqual([id, undefined])
+})
+
+async function renderedAbsent() {
+  const schema = z.object({
+    id: z.string(),
+    home: z.string().trim(),
+    theme: z.string().default('light'),
+    parent: z.string().optional(),
+  })
+  const settings = collection({ schema, key: 'id', references: { parent: 'settings' } })
+  type Tx = Transaction<{ settings: typeof settings }>
+  const start = await offlineDevice(
+    { settings },
+    {
+      put: (tx: Tx, home: string) => tx.collections.settings.put({ id: 'ada', home }),
+      upsert: (tx: Tx, home: string) => tx.collections.settings.upsert('ada', { home }),
+      insert: (tx: Tx, home: string) => tx.collections.settings.insert({ id: 'ada', home }),
+    },
+  )
+  const { db } = await start()
+  await db.collections.settings.put({ id: 'bob', home: 'Thun' })
+  async function viewOf(id: string, options?: { include: { parent: true } }) {
+    const live = options ? db.collections.settings.liveOne(id, options) : db.collections.settings.liveOne(id)
+    const { view } = live as unknown as LiveResult
+    view.subscribe(() => {})
+    await live.ready
+    return view
+  }
+  return { db, viewOf, view: await viewOf('ada') }
+}
+
+type Absent = Awaited<ReturnType<typeof renderedAbsent>>['db']
+const creations: Record<string, (db: Absent) => Draft> = {
+  'a put': db => db.draft.settings.put({ id: 'ada', home: 'Bern ' }),
+  'an insert': db => db.draft.settings.insert({ id: 'ada', home: 'Bern ' }),
+  'an upsert': db => db.draft.settings.upsert('ada', { home: 'Bern ' }),
+  "a mutator's upsert": db => db.mutate.upsert('Bern '),
+  "a mutator's put": db => db.mutate.put('Bern '),
+  "a mutator's insert": db => db.mutate.insert('Bern '),
+}
+
+it.each(Object.entries(creations))(
+  'liveOne renders the document that %s creates during its call',
+  async (_, create) => {
+    const { db, view, viewOf } = await renderedAbsent()
+    const [other, including] = [await viewOf('eve'), await viewOf('ada', { include: { parent: true } })]
+    db.draft.settings.update('ada', { theme: 'of no document' })
+    const { id } = create(db)
+    expect([view.current(), other.current(), including.current()]).toEqual([
+      { id: 'ada', home: 'Bern', theme: 'light' },
+      null,
+      null,
+    ])
+    expect(view.current()).toBe(view.current())
+    expect(db.draftOf(view.current() as object)?.id).toBe(id)
+    db.draft.settings.update('ada', { home: 'Biel' })
+    expect(view.current()).toEqual({ id: 'ada', home: 'Biel', theme: 'light' })
+    db.draft.settings.delete('ada')
+    await expect.poll(view.current).toBeNull()
+  },
+)
+
+it('an insert changes no document that exists, and an invalid one creates none', async () => {
+  const { db, view, viewOf } = await renderedAbsent()
+  const other = await viewOf('bob')
+  const before = other.current()
+  db.draft.settings.insert({ id: 'bob', home: 'Bern' })
+  db.mutate.put(7 as never)
+  expect([other.current() === before, view.current()]).toEqual([true, null])
 })
