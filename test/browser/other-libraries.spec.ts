@@ -3,16 +3,11 @@
  * with DEEP=1.
  */
 
-import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, test } from '@playwright/test'
-import { build, type Plugin } from 'esbuild'
-import { npm } from '../support/npm.ts'
+import { bundleWith, react18 } from '../support/installed-packages.ts'
 import { startPageServer } from './page-server.ts'
 
-const packages = ['react@18.3.1', 'react-dom@18.3.1', 'svelte@5.61.1', 'solid-js@1.9.21']
+const packages = [...react18, 'svelte@5.61.1', 'solid-js@1.9.21']
 const program = `
 import { derived, get } from 'svelte/store'
 import { createRoot, from } from 'solid-js'
@@ -35,36 +30,14 @@ async function inStores() {
 globalThis.results = (async () => ({ version, react: await inReact(false), stores: await inStores() }))()
 `
 
-/** Takes these packages from another folder than the checkout. */
-const installedIn = (folder: string): Plugin => ({
-  name: 'installed',
-  setup({ onResolve, resolve }) {
-    onResolve({ filter: /^(react|react-dom|svelte|solid-js)(\/|$)/ }, ({ path, kind, resolveDir }) =>
-      resolveDir.startsWith(folder) ? undefined : resolve(path, { kind, resolveDir: folder }),
-    )
-  },
-})
-
 test('React 18, Svelte and Solid show live results, and leave no listener behind', async ({ page }) => {
   test.skip(process.env.DEEP !== '1')
   test.setTimeout(300_000)
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-libraries-')))
+  const content = await bundleWith(packages, program)
   const server = await startPageServer()
   try {
-    writeFileSync(join(folder, 'package.json'), '{"private":true}')
-    npm(['install', '--no-audit', '--no-fund', '--prefer-offline', ...packages], folder)
-    const { outputFiles } = await build({
-      stdin: { contents: program, resolveDir: fileURLToPath(new URL('../..', import.meta.url)) },
-      plugins: [installedIn(folder)],
-      bundle: true,
-      write: false,
-      format: 'esm',
-      platform: 'browser',
-      target: 'es2022',
-      logLevel: 'error',
-    })
     await page.goto(server.url)
-    await page.addScriptTag({ type: 'module', content: outputFiles[0]?.text ?? '' })
+    await page.addScriptTag({ type: 'module', content })
     await page.waitForFunction(() => 'results' in globalThis)
     expect(await page.evaluate(() => (globalThis as unknown as { results: Promise<unknown> }).results)).toEqual({
       version: '18.3.1',
@@ -73,6 +46,5 @@ test('React 18, Svelte and Solid show live results, and leave no listener behind
     })
   } finally {
     await server.stop()
-    rmSync(folder, { recursive: true, force: true })
   }
 })

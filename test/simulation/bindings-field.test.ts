@@ -99,13 +99,29 @@ test.each(['a draft', 'a mutator'])('a sentence in a deleted document leaves one
   if (way === 'a draft') expect([notes.input.value, notes.error]).toMatchObject([sentence, { code: 'ABSENT' }])
 })
 
+test('that sentence leaves one refusal after a restart, too', async () => {
+  const { cluster, ada, db, bob, field, type, reconnect } = await devices('restart')
+  await type(
+    field(notes => db.draft.trips.update('bern', { notes })),
+    sentence,
+  )
+  await ada.close()
+  await cluster.run(bob.collections.trips.delete('bern'))
+  await ada.open()
+  cluster.heal()
+  await ada.join()
+  await reconnect()
+  expect(ada.db.drafts.current).toMatchObject([{ code: 'ABSENT', args: { change: { notes: sentence } } }])
+})
+
 test('a draft stays unless the next one overwrites all of it', async () => {
   const { db, field, type, reconnect } = await devices('other writes')
-  const { update } = db.draft.trips
+  const { update, upsert } = db.draft.trips
   const saves: SaveText[] = [
     notes => update('bern', { notes, edits: increment(1) }),
     notes => update('bern', notes.length === 2 ? { notes, title: 'Bern' } : { notes }),
     notes => update('bern', { notes, place: { town: notes, land: 'CH' } }),
+    notes => (notes.length === 2 ? upsert : update)('bern', { notes }),
     notes => db.mutate.note(notes),
   ]
   for (const [i, save] of saves.entries()) {
@@ -140,6 +156,19 @@ test('the upserts of a new document leave one draft, which no update withdraws',
   await cluster.run(bob.collections.trips.upsert('thun', { title: 'Lake' }))
   await reconnect()
   expect(await cluster.run(bob.collections.trips.get('thun'))).toMatchObject({ notes: 'abcde', title: 'Lake' })
+})
+
+test('an update keeps its document when the upsert that has shown it is withdrawn', async () => {
+  const { cluster, db, bob, scope, field, type, reconnect } = await devices('shown')
+  scope.run(() => useLive(db.collections.trips.liveOne('thun')))
+  const notes = field(notes => db.draft.trips.upsert('thun', { notes }))
+  await type(notes, 'abc')
+  notes.set('Done')
+  db.draft.trips.update('thun', { title: 'Thun' })
+  await cluster.advance(1000)
+  expect(db.drafts.current).toHaveLength(2)
+  await reconnect()
+  expect(await cluster.run(bob.collections.trips.get('thun'))).toMatchObject({ notes: 'Done', title: 'Thun' })
 })
 
 test('no draft is withdrawn while the device is connected', async () => {
