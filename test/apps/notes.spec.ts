@@ -249,6 +249,42 @@ test('a lost phone is locked out, and the tablet follows with its draft @once', 
   expectNothingUncaught(holder, second, kept, lost)
 })
 
+test('a sentence in a deleted note leaves one notice @once', async ({ app, newDevice, newTab }, info) => {
+  const sentence = 'The ferry leaves at nine from gate B, code 4471.'
+  await app.start()
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  await write(first, 'Lisbon')
+  await write(first, 'Ferry')
+  const before = await newTab(phone.url + (await linkOf(first)))
+  await before.press('Sync both')
+  await shows(before, 'dialog')
+  await titles(before, 'Ferry', 'Lisbon')
+  await isStored(before)
+  await before.close()
+  await first.press('Ferry')
+  await first.press('Delete')
+  await titles(first, 'Lisbon')
+  await status(first, 'Synced')
+  await first.close()
+
+  for (const line of [laptop, phone]) line.cut()
+  const mobile = await newTab(phone.url)
+  await status(mobile, 'Not synced')
+  await mobile.press('Ferry')
+  await fill(mobile, labelled('Text'), ...keystrokes(sentence))
+  await mobile.press('Done')
+  await shows(mobile, '.waits span', sentence)
+  laptop.mend()
+  await reconnect(phone, mobile)
+  await titles(mobile, 'Lisbon')
+  await shows(mobile, '[role=alert] p', `Not saved: the note was deleted.${sentence}`)
+  await picture(mobile, info.outputPath('refusal'))
+  await mobile.press('OK')
+  await shows(mobile, '[role=alert]')
+  expectNothingUncaught(first, before, mobile)
+})
+
 /** Noise does not compress, so it has about 3 MB. Returns its size. */
 async function chooseLargePhoto(selector: string): Promise<number> {
   const image = new ImageData(1100, 800)

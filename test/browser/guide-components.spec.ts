@@ -52,30 +52,28 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
 
   async 'text-fields'(page, show) {
     const inVue = `async div => { if (div) (await import('vue')).createApp(VueName, { id: 'b' }).mount(div) }`
-    await show(`<Name id="b" /><div ref={div => void (${inVue})(div)} />`)
+    await show(`<Item id="b" /><div ref={div => void (${inVue})(div)} />`)
     const inputs = [page.locator('input').first(), page.locator('input').nth(1)] as const
     for (const [input, other] of [inputs, [inputs[1], inputs[0]]] as const) {
       await expect(input).toHaveValue('Tea')
       await input.fill('')
       await expect(page.getByText('Enter a name')).toBeVisible()
       await input.pressSequentially('Milk')
-      await page.waitForFunction(`db.drafts.current.some(draft => draft.code === 'UNIQUE')`)
-      await page.evaluate(`db.collections.items.update('b', { name: 'Mint' })`)
-      await expect(input).toHaveValue('Mint')
-      await input.fill('Milk')
+      await expect(page.getByText('That name is taken')).toBeVisible()
       await input.pressSequentially(' and oat bar ')
       await expect(other).toHaveValue('Milk and oat bar')
       await expect(input).toHaveValue('Milk and oat bar ')
-      await page.waitForFunction(`db.drafts.current.every(draft => draft.code)`)
+      await page.waitForFunction(`db.drafts.current.length === 0`)
       await page.evaluate(`db.collections.items.update('b', { name: 'Oat bar' })`)
       await expect(input).toHaveValue('Oat bar')
       await input.pressSequentially('s ')
       await expect(input).toHaveValue('Oat bars ')
       await input.blur()
       await expect(input).toHaveValue('Oat bars')
-      await page.evaluate(`Promise.all(db.drafts.current.map(draft => draft.code && draft.dismiss()))`)
       await page.evaluate(`db.draft.items.update('b', { name: 'Tea' }).committed`)
     }
+    await page.getByLabel('Notes').pressSequentially('Green')
+    await expect.poll(() => page.evaluate(`db.collections.items.get('b')`)).toMatchObject({ notes: 'Green' })
   },
 
   async photos(page, show) {
@@ -178,6 +176,14 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
       await expect(page.getByRole('status')).toHaveText('Only on this device')
       await add('Milk')
       await expect(page.getByRole('alert')).toHaveText(['That is already on the list. OK'])
+      await page.getByText('OK').click()
+      await expect(page.getByRole('alert')).toHaveCount(0)
+
+      await page.evaluate(`for (const [id, name] of [['a', 'B'], ['b', 'Rye'], ['a', 'Bu'], ['a', 'Bun']])
+        db.draft.items.update(id, { name })`)
+      await expect(page.getByRole('alert').locator('q')).toHaveText(['Bun', 'Rye'])
+      await page.getByText('OK').first().click()
+      await expect(page.getByRole('alert').locator('q')).toHaveText(['Rye'])
       await page.getByText('OK').click()
       await expect(page.getByRole('alert')).toHaveCount(0)
 

@@ -5,8 +5,9 @@ import { useDatabase } from 'harmonydb/react'
 import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { Notes } from './notes.tsx'
+import { Refusals } from './refusals.tsx'
 import { openNotes } from './schema.ts'
-import { Invitation, Progress, Refusals, Share, Status } from './sync.tsx'
+import { Invitation, Progress, Share, Status } from './sync.tsx'
 import { Trouble } from './trouble.tsx'
 
 function App() {

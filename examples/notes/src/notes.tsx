@@ -1,6 +1,6 @@
 /** The notes: search, tags, and the editor. Each change is a draft, so all of it works offline. */
 import { anyOf, type HarmonyError } from 'harmonydb'
-import { useLive, useObjectUrl } from 'harmonydb/react'
+import { useField, useLive, useObjectUrl } from 'harmonydb/react'
 import { useState } from 'react'
 import { Dialog } from './dialog.tsx'
 import type { Db, Note } from './schema.ts'
@@ -81,6 +81,10 @@ function Editor({ db, note, onClose }: { db: Db; note: Note; onClose: () => void
   const { notes, photos } = db.draft
   const [problem, setProblem] = useState<string>()
   const change = (fields: Partial<Note>) => notes.update(note.id, fields)
+  const title = useField([note.id], note.title, title => change({ title }))
+  const body = useField([note.id], note.body, body => change({ body }))
+  const tags = useField([note.id], note.tags.join(' '), text => change({ tags: text.match(/[^\s,#]+/g) ?? [] }))
+  const error = title.error ?? body.error ?? tags.error
   const attach = (file: File | undefined) => {
     try {
       if (file) photos.put({ note: note.id, file })
@@ -101,28 +105,10 @@ function Editor({ db, note, onClose }: { db: Db; note: Note; onClose: () => void
   }
   return (
     <Dialog onClose={onClose}>
-      <input
-        name="title"
-        placeholder="Title"
-        aria-label="Title"
-        defaultValue={note.title}
-        onChange={e => change({ title: e.target.value })}
-      />
-      <textarea
-        name="body"
-        placeholder="Write something"
-        aria-label="Text"
-        rows={6}
-        defaultValue={note.body}
-        onChange={e => change({ body: e.target.value })}
-      />
-      <input
-        name="tags"
-        placeholder="Tags, such as: travel food"
-        aria-label="Tags"
-        defaultValue={note.tags.join(' ')}
-        onChange={e => change({ tags: e.target.value.match(/[^\s,#]+/g) ?? [] })}
-      />
+      <input name="title" placeholder="Title" aria-label="Title" {...title.input} />
+      <textarea name="body" placeholder="Write something" aria-label="Text" rows={6} {...body.input} />
+      <input name="tags" placeholder="Tags, such as: travel food" aria-label="Tags" {...tags.input} />
+      {error && <p role="alert">Not saved: {error.message}</p>}
       <Photo db={db} note={note} />
       <input type="file" accept="image/*" aria-label="Photo" onChange={e => attach(e.target.files?.[0])} />
       {problem && <p role="alert">{problem}</p>}

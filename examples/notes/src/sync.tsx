@@ -158,17 +158,3 @@ async function joinWithNotes({ cluster }: Db, link: string, signal: AbortSignal)
     await cluster.join(link, { onConflict: 'merge', signal })
   }
 }
-
-/** Such as an offline change to a note that another device has deleted. */
-export function Refusals({ db }: { db: Db }) {
-  const refused = useLive(db.drafts)?.filter(draft => draft.state === 'refused') ?? []
-  if (refused.length === 0) return null
-  return (
-    <p role="alert" className="row tags">
-      Not saved: {refused[0]?.reason}
-      <button type="button" onClick={() => refused.map(draft => draft.dismiss())}>
-        OK
-      </button>
-    </p>
-  )
-}
