@@ -103,6 +103,22 @@ for (const release of releasesWith('opfs-tabs')) {
       await expect.poll(() => call(page, 'hasOlderUser', 'own')).toBe(false)
     })
 
+    if (release === '0.6')
+      test('D37 a released tab leaves an upsert in the outbox, for a later tab of this build', async ({ context }) => {
+        const options = { name: 'own', storage: 'opfs' } as const
+        const older = await context.newPage()
+        await older.goto(server.url)
+        await call(older, 'startReporting', 'released', options)
+        const author = await start(context, 'current', options)
+        await call(author, 'card', 'left', 'upsert')
+        await author.close()
+        await expect.poll(() => call(older, 'reported'), { timeout: 40_000 }).toContain('VERSION_MISMATCH')
+        expect([await call(older, 'pendingCount'), await call(older, 'cardCount')]).toEqual([1, 0])
+        await start(context, 'current', options)
+        await expect.poll(() => call(older, 'cardCount'), { timeout: 40_000 }).toBe(1)
+        await expect.poll(() => call(older, 'pendingCount')).toBe(0)
+      })
+
     for (const [first, second] of [
       ['released', 'current'],
       ['current', 'released'],

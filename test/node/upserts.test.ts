@@ -121,9 +121,10 @@ describe.each(['member', 'guest'])('a %s', role => {
   test('D37 has its upsert wait for a host of 0.6, which a page of 0.6 then sends to a newer one', async () => {
     const released = await load('0.6')
     const { user, use, stored, upgrade } = await start(released)
-    await use(db => db.collections.settings.insert({ id: 'a', theme: 'dark' }))
     const author = await user(role)
-    await author.collections.settings.get('a')
+    // A direct upsert needs nothing of the host.
+    for (const theme of ['grey', 'dark']) await author.collections.settings.upsert('a', { theme, visits: increment(0) })
+    judged = []
     const drafts = [
       author.draft.settings.upsert('new', { home: 'Rome' }),
       author.draft.settings.upsert('a', { home: 'Bern', visits: increment(1) }),

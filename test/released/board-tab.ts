@@ -29,14 +29,16 @@ export const burst = (list: string) => burstOfDrafts(db, list)
 export const logOf = (list: string) => db.get(['log', list])
 export const kept = (list: string) => db.mutate.log({ list, text: 'last' }).kept
 /** Resolves when the outbox has a built-in draft, which this tab then never sends. */
-export async function card(id: string): Promise<void> {
+export async function card(id: string, how: 'insert' | 'upsert' = 'insert'): Promise<void> {
   const request = navigator.locks.request.bind(navigator.locks)
   const isOutbox = (name: string) => name.includes('/outbox')
   navigator.locks.request = ((name: string, ...rest: [never]) =>
     isOutbox(name) ? new Promise(() => {}) : request(name, ...rest)) as never
-  await db.draft.cards.insert({ id, title: id, list: 'own', price: 1 }).kept
+  const fields = { title: id, list: 'own', price: 1 }
+  await (how === 'insert' ? db.draft.cards.insert({ id, ...fields }) : db.draft.cards.upsert(id, fields)).kept
 }
 export const cardCount = () => db.collections.cards.count()
+export const pendingCount = () => db.drafts.current!.filter(({ state }) => state !== 'refused').length
 export const share = (via?: string) => db.cluster.share(via === undefined ? {} : { via })
 export const self = () => db.cluster.status().self
 export const close = () => db.close()

@@ -290,7 +290,7 @@ const maybeRun = (cause: HarmonyError): HarmonyError =>
   new HarmonyError(cause.code, cause.message, { retryable: cause.retryable, maybeCommitted: true, cause })
 
 const withoutOperators = (): HarmonyError =>
-  new HarmonyError('VERSION_MISMATCH', 'the HarmonyDB of this host is too old for operators; update it to 0.5 or later')
+  new HarmonyError('VERSION_MISMATCH', 'the HarmonyDB of this host is too old for operators and upserts; update it')
 
 function merged(): Outcome {
   const reason =
