@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { seedsOf } from '../support/seeds.ts'
-import { cases, casesOverRenames, casesOverValues } from './laws/draw/cases.ts'
+import { cases, casesOverRenames, casesOverValues, casesWithUpserts } from './laws/draw/cases.ts'
 import { checkLaws } from './laws/laws.ts'
 import { play } from './laws/scenario.ts'
 import { preload } from './laws/site.ts'
@@ -37,6 +37,12 @@ test.each(seedsOf(1, 5000))('the laws hold over the conditional renames of seed 
 
 test.each(seedsOf(1, 5000))('the laws hold over the newer enum values of seed %i', async seed => {
   const property = fc.asyncProperty(casesOverValues, async drawn => void (await checkLaws(drawn, released)))
+  const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
+  if (failed) throw errorInstance
+})
+
+test.each(seedsOf(1, 5000))('the laws hold for the upserts of seed %i', async seed => {
+  const property = fc.asyncProperty(casesWithUpserts, async drawn => void (await checkLaws(drawn, released)))
   const { failed, errorInstance } = await fc.check(property, { seed, numRuns: casesPerSeed })
   if (failed) throw errorInstance
 })

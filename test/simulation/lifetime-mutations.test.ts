@@ -71,6 +71,14 @@ const breaches: readonly Breach[] = [
   },
   {
     promise: 'Intent',
+    fault: 'the draft of an upsert replaces the document',
+    likely: 'seed 2',
+    needs: ['upserts'],
+    file: 'src/collections/drafted/or-insert.ts',
+    edits: [['(...found) => carriedOut(deciding(...found))', '() => carriedOut(deciding(undefined))']],
+  },
+  {
+    promise: 'Intent',
     fault: 'a draft stores the result of its operators',
     likely: 'seed 2',
     needs: ['operators', 'offline'],

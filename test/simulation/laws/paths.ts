@@ -6,7 +6,7 @@ import { type Call, idAt } from './model/collection.ts'
 import { type Fields, mapFields } from './model/values.ts'
 
 /** A drawn schema has no static type, so these are the calls as JavaScript sees them. */
-type Writes<R> = Record<'insert' | 'put' | 'update' | 'delete', (...args: unknown[]) => R>
+type Writes<R> = Record<'insert' | 'put' | 'update' | 'upsert' | 'delete', (...args: unknown[]) => R>
 
 interface Things extends Writes<Promise<unknown>> {
   get(id: string): Promise<Fields | undefined>
@@ -43,6 +43,7 @@ function write<R>(things: Writes<R>, call: Exclude<Call, { query: unknown }>): R
   if ('document' in call) return things[call.method === 'put' ? 'put' : 'insert'](call.document)
   if (call.method === 'delete') return things.delete(call.id)
   const { id, change, method } = call
+  if (method === 'upsert') return things.upsert(id, withOperators(change))
   return things.update(id, method === 'update' ? withOperators(change) : (old: Fields) => ({ ...old, ...change }))
 }
 
@@ -65,7 +66,7 @@ export const mutators = { run: async (tx: Scope, call: Call): Promise<void> => v
 export const isRead = ({ method }: Pick<Call, 'method'>): boolean => method === 'find' || method === 'count'
 
 export const needsMutator = (call: Call, path: Path): boolean =>
-  path === 'mutator' || !['insert', 'put', 'update', 'delete'].includes(call.method)
+  path === 'mutator' || !['insert', 'put', 'update', 'upsert', 'delete'].includes(call.method)
 
 export const draftOf = (db: Handle, call: Call, path: Path): Draft =>
   needsMutator(call, path) || 'query' in call ? db.mutate.run(call) : write(db.draft.things, call)

@@ -23,11 +23,14 @@ import {
   valuesOf,
   versionOf,
 } from './releases.ts'
+import { drawSetting, settingsCollection, valuesOfSettings } from './settings.ts'
+
+type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings'
 
 /** The schemas are made at run time, so the compiler cannot derive this type. */
 export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
-  readonly collections: Readonly<Record<'notes' | 'labels' | 'items' | 'posts', Documents>>
-  readonly draft: Readonly<Record<'notes' | 'labels' | 'items' | 'posts', Writes<Draft>>>
+  readonly collections: Readonly<Record<CollectionName, Documents>>
+  readonly draft: Readonly<Record<CollectionName, Writes<Draft>>>
   readonly mutate: Readonly<Record<keyof typeof mutators, (args: object) => Draft>>
 }
 
@@ -35,6 +38,7 @@ interface Writes<Result> {
   insert(document: Fields): Result
   put(document: Fields): Result
   update(id: string, change: Fields): Result
+  upsert(id: string, change: Fields): Result
   delete(id: string): Result
 }
 
@@ -52,6 +56,7 @@ export const collectionsOf = (release: Release, installation: Installation) =>
     ...(hasItems(installation.traits) && { items: itemsCollection(installation, versionOf(release)) }),
     ...(installation.traits.includes('operators') && { posts: postsCollection(versionOf(release)) }),
     ...(installation.traits.includes('cards') && { cards: cardsCollection }),
+    ...(installation.traits.includes('upserts') && { settings: settingsCollection(versionOf(release)) }),
   }) as CollectionDefinitions
 
 const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =>
@@ -122,6 +127,7 @@ export function manyNotes(release: Release, random: SeededRandom, edit: number):
 
 export function drawEdit(typist: Typist, edit: number): Typed {
   const { release, random, ids, tags, traits, cards } = typist
+  if (traits.includes('upserts') && random.chance(0.3)) return drawUpsert(typist, edit)
   if (cards !== undefined && random.chance(0.4)) return drawCardEdit(random, edit, cards.isGuest)
   if (traits.includes('queries') && ids.length > 0 && random.chance(0.2)) return drawQueryWrite(typist, edit)
   if (tags !== undefined && random.chance(0.4)) return drawPostEdit(random, tags, edit)
@@ -190,6 +196,22 @@ function drawQueryWrite({ random, ids: shown }: Typist, edit: number): Typed {
   }
 }
 
+/** The upsert of a new or shared note meets the migrations. No user deletes a shared one. */
+function drawUpsert({ release, random, ids }: Typist, edit: number): Typed {
+  const way = random.chance(0.15) ? 'collections' : 'draft'
+  if (ids.length > 0 && random.chance(0.25)) {
+    const [id, columns] = [random.chance(0.5) ? random.pick(sharedNotes) : `n${edit}`, columnsOf(release)]
+    const change = fieldsOf(columns, edit, id)
+    return {
+      text: `${way} upsert of ${id}`,
+      writes: valuesOf(columns, id, change),
+      run: db => db[way].notes.upsert(id, change),
+    }
+  }
+  const { text, id, change, writes } = drawSetting(random, edit)
+  return { text: `${way} ${text}`, writes, run: db => db[way].settings.upsert(id, change) }
+}
+
 function drawPostEdit(random: SeededRandom, tags: readonly number[], edit: number): Typed {
   const { text, change, writes } = tags.length > 0 && random.chance(0.2) ? untag(random.pick(tags)) : like(edit)
   const way = random.chance(0.15) ? 'collections' : 'draft'
@@ -238,6 +260,8 @@ export async function readRoom(db: AppDatabase, release: Release) {
   const found = release.includes('adds a collection') ? await labels.find({}, newest) : []
   const values = registersOf(columnsOf(release), await notes.find({}, newest), found, await rowsOf('register'))
   if ('posts' in db.collections) Object.assign(values, valuesOfPost(await db.collections.posts.find({}, newest)))
+  if ('settings' in db.collections)
+    Object.assign(values, valuesOfSettings(await db.collections.settings.find({}, newest)))
   const shipped = registersOf([], [], [], await rowsOf('shipped'))
   const unshipped = Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1)
   return { values, jobRuns: Object.fromEntries(unshipped.map(order => [order, shipped[order] ?? 0])) }
@@ -271,6 +295,7 @@ export class View {
       ...(release.includes('adds a collection') && { labels: labels.live() }),
       ...(hasItems(traits) && { items: db.collections.items.live(openItems) }),
       ...(traits.includes('operators') && { posts: db.collections.posts.live() }),
+      ...(traits.includes('upserts') && { settings: db.collections.settings.live() }),
       ...(traits.includes('queries') && liveQueries(db)),
       ...(this.cards && { board: this.cards.board }),
     }
@@ -312,6 +337,10 @@ export class View {
       const wrong = wrongResults(notes.current as readonly (Fields & Note)[], name => this.results[name]!.current!)
       Object.assign(values, wrong)
     }
-    return { ...values, ...valuesOfPost(this.results.posts?.current) }
+    return {
+      ...values,
+      ...valuesOfPost(this.results.posts?.current),
+      ...valuesOfSettings(this.results.settings?.current),
+    }
   }
 }

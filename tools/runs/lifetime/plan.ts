@@ -116,6 +116,7 @@ const traitShares = {
   'impatient users': 0.5,
   cards: 0.4,
   'late deletions': 0.7,
+  upserts: 0.3,
 }
 
 export type Trait = keyof typeof traitShares
@@ -171,7 +172,7 @@ export const kindsWithLookups: readonly EventKind[] = [
 const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells', ...kindsWithLookups]
 
 /** Each is drawn from a random stream of its own. */
-const addedTraits: readonly Trait[] = ['operators', 'queries', 'impatient users', 'cards', 'late deletions']
+const addedTraits: readonly Trait[] = ['operators', 'queries', 'impatient users', 'cards', 'late deletions', 'upserts']
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)

@@ -7,6 +7,7 @@ import type { Context } from './context.ts'
 import { openItems } from './items.ts'
 import { authenticate, userOf } from './login.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
+import { valuesOfSettings } from './settings.ts'
 
 const forPhotos = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesPerDay: 2 ** 30 }
 
@@ -23,7 +24,9 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
       ? Object.entries(valuesOf(columnsOf(release), `${document.id}`, document)).flatMap(([register, edit]) =>
           register.endsWith('.public') ? [] : edit,
         )
-      : [document.mark ?? document.label]
+      : collection === 'settings'
+        ? Object.values(valuesOfSettings([document]))
+        : [document.mark ?? document.label]
   const ruleFor = (collection: string): WriteRule => ({
     collection,
     allow: (who, { value }) => record(who, editsIn(collection, value as Fields | undefined)),

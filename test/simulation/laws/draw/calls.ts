@@ -6,7 +6,9 @@ import { type Fields, visible } from '../model/values.ts'
 import type { Step } from './cases.ts'
 import { Dice } from './dice.ts'
 import { queryFor } from './queries.ts'
-import { changeFor, correctionOf, inputFor } from './values.ts'
+import { changeFor, correctionOf, inputFor, withRequired } from './values.ts'
+
+const newIdPercent: Partial<Record<Call['method'], number>> = { insert: 90, upsert: 50, put: 25 }
 
 export function callFor(
   { method, seed }: Step,
@@ -23,7 +25,7 @@ export function callFor(
   // Users go on with their newest document, so calls often build on each other.
   const target = dice.chance('newest', 60) ? all.at(-1) : dice.shuffled('target', all, ({ id }) => id)[0]
   const shown = target === state.unmigrated ? undefined : (visible(target) as Fields | undefined)
-  const isNew = target === undefined || dice.chance('new id', method === 'insert' ? 90 : method === 'put' ? 25 : 2)
+  const isNew = target === undefined || dice.chance('new id', newIdPercent[method] ?? 2)
   const id = isNew ? nextId(state) : (target.id as string)
   const change = () => changeFor(app.shape, shown, dice)
   const values = () =>
@@ -41,6 +43,8 @@ export function callFor(
     }
     case 'update':
       return { method, id, change: change() }
+    case 'upsert':
+      return { method, id, change: withRequired(app.shape, shown, change(), dice.at('required')) }
     case 'rewrite':
       return { method, id, change: values() }
     case 'delete':

@@ -240,3 +240,17 @@ export const casesOverValues: fc.Arbitrary<Case> = fc.noBias(
     }),
   ),
 )
+
+const upserting = (steps: readonly Step[]): Step[] =>
+  steps.map(step => (step.method === 'update' && step.seed % 3 > 0 ? { ...step, method: 'upsert' } : step))
+
+/** Most updates become upserts. As a further method, they would change the kept cases. */
+export const casesWithUpserts: fc.Arbitrary<Case> = fc
+  .noBias(fc.oneof({ arbitrary: cases, weight: 4 }, casesOverRenames))
+  .map(drawn => ({
+    ...drawn,
+    online: upserting(drawn.online),
+    offline: upserting(drawn.offline),
+    rival: upserting(drawn.rival),
+    later: upserting(drawn.later),
+  }))

@@ -1,6 +1,6 @@
 /** Draws documents and changes as JavaScript passes them: most fit the schema, and some do not. */
 import { newName } from '../model/app.ts'
-import type { Operator } from '../model/change.ts'
+import { isOperator, type Operator } from '../model/change.ts'
 import {
   choicesOf,
   type Field,
@@ -82,6 +82,19 @@ export function changeFor(shape: ObjectShape, shown: Fields | undefined, dice: D
     ...Object.fromEntries(named.map(one => [one.name, editFor(one, shown?.[one.name], dice.at(one.name))])),
     ...(dice.chance('typo', 2) && { typo: 1 }),
   }
+}
+
+/** Completes a change for an upsert. A few lack a plain value for a required field all the same. */
+export function withRequired(shape: ObjectShape, shown: Fields | undefined, change: Fields, dice: Dice): Fields {
+  const fields = fieldsFor(shape, { ...shown, ...change }) ?? dice.pick('variant', variantsOf(shape))
+  const lacking = fields.filter(
+    ({ name, presence }) =>
+      (presence === 'required' || presence === 'nullable') &&
+      name !== 'id' &&
+      (change[name] === undefined || isOperator(change[name])) &&
+      !dice.at(name).chance('forgotten', 3),
+  )
+  return { ...change, ...Object.fromEntries(lacking.map(one => [one.name, valueFor(one, dice.at(one.name))])) }
 }
 
 /** Corrects the fields of the previous change. */

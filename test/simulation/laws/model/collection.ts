@@ -1,6 +1,6 @@
 /** The reference model: documents in a Map. Nothing in this folder imports the product. */
 import type { App } from './app.ts'
-import { type Changing, changed } from './change.ts'
+import { type Changing, changed, isOperator } from './change.ts'
 import { matching, namesOf, type Query, selected, valuesOf } from './query.ts'
 import { type Field, type Later, parseObject } from './schema.ts'
 import { type Fields, Unknown } from './values.ts'
@@ -10,7 +10,7 @@ export type Call =
   /** `insertNext` takes the first id that is free. */
   | { readonly method: 'insert' | 'put' | 'insertNext'; readonly document: Fields }
   /** `rewrite` is an update with a function. */
-  | { readonly method: 'update' | 'rewrite'; readonly id: string; readonly change: Fields }
+  | { readonly method: 'update' | 'rewrite' | 'upsert'; readonly id: string; readonly change: Fields }
   | { readonly method: 'delete'; readonly id: string }
   | { readonly method: 'updateMany'; readonly query: Query; readonly change: Fields }
   | { readonly method: 'deleteMany' | 'find' | 'count'; readonly query: Query }
@@ -88,6 +88,7 @@ class Run {
 
   call(call: Call): unknown {
     if ('query' in call) return this.byQuery(call)
+    if (call.method === 'upsert') return this.upsert(call)
     if ('change' in call) return this.update(call.id, call.change)
     if ('id' in call) return void this.documents.delete(call.id)
     const id = call.method === 'insertNext' ? nextId(this.before) : (call.document.id as string)
@@ -112,6 +113,21 @@ class Run {
     const stored = this.documents.get(id) ?? refuse('the document is absent', ['ABSENT', 'VALIDATION'])
     if (stored === this.before.unmigrated) refuse('the document cannot be migrated')
     this.documents.set(id, changed(this.before.app.shape, stored, change, this.changing(id)))
+  }
+
+  /** The call must be able to insert, even if the document exists. */
+  private upsert(call: Extract<Call, { id: string; change: Fields }>): void {
+    const [{ id, change }, { shape }] = [call, this.before.app]
+    const exists = this.documents.has(id)
+    const run: Changing = {
+      ...this.changing(id),
+      generate: (input, field) => this.defaults.of(id, input, field, false),
+      ...(exists && { onAbsent() {} }),
+    }
+    const plain = Object.fromEntries(Object.entries(change).filter(([, value]) => !isOperator(value)))
+    const created = changed(shape, parseObject(shape, { ...plain, id }, run, undefined, call), change, run)
+    if (exists) this.update(id, change)
+    else this.documents.set(id, created)
   }
 
   private byQuery(call: Extract<Call, { query: Query }>): unknown {
