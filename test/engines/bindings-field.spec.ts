@@ -34,7 +34,7 @@ async function startShop(dir: string) {
     line.close()
     server.close().closeAllConnections()
   }
-  return { host, url: `http://${line.address}/db`, stop }
+  return { host, line, url: `http://${line.address}/db`, stop }
 }
 
 const views18 = () => bundleWith(react18, `export { libraries } from './test/engines/fields-views.ts'`)
@@ -45,7 +45,7 @@ for (const library of ['React 18', 'React 19', 'Vue']) {
     test.skip(isOld && process.env.DEEP !== '1')
     const scripts = isOld ? { '/views.js': Buffer.from(await views18()) } : {}
     const tab = await newTab(await serve(startPageServer({ scripts })))
-    const { host, url, stop } = await startShop(info.outputPath('rooms'))
+    const { host, line, url, stop } = await startShop(info.outputPath('rooms'))
     try {
       const page = tab.module<typeof import('./fields-page.ts')>('../engines/fields-page.ts')
       const item = (id: string) => host.use('shop', db => db.collections.items.get(id))
@@ -99,7 +99,19 @@ for (const library of ['React 18', 'React 19', 'Vue']) {
           await isStored(`Hot Oat ${id}| m bars`)
         })
       }
+      // Before the cut, which Firefox reports like an uncaught error.
       expect(tab.printed.filter(line => /uncaught|Warning|warn|useField/.test(line))).toEqual([])
+
+      await test.step('offline, a text leaves one draft', async () => {
+        line.close()
+        await expect.poll(page.health).toBe('no-quorum')
+        await page.mount(library, 'a draft', isOld ? '/views.js' : undefined)
+        await page.show('taken')
+        await expect.poll(page.seen).toHaveProperty('text')
+        await page.select(3)
+        await page.type(' and a long list of nuts', 100)
+        await expect.poll(page.seen).toMatchObject({ text: 'Oat and a long list of nuts| m bar', drafts: 1 })
+      })
     } finally {
       await stop()
     }

@@ -42,6 +42,8 @@ export const show = (id: string): void => showItem(id)
 export const put = async (id: string, name: string): Promise<void> =>
   void (await db.collections.items.put({ id, name }))
 
+export const health = () => db.cluster.status().health
+
 export const stored = async (id: string) => (await db.collections.items.get(id))?.name
 
 /** The text has `|` for the caret. */

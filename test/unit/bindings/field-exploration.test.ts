@@ -1,4 +1,4 @@
-/** The machine of `useField`, in every order of events. `DEEP=1` adds a third key to each scene. */
+/** The machine of `useField`, in every order of events. */
 import { afterAll, expect, it } from 'vitest'
 import { bundle, removeBundles } from '../../support/mutated-bundle.ts'
 import type * as FieldWorld from './field-world.ts'
@@ -17,16 +17,16 @@ const scenes = {
   'three promises': { keys: ['ab', 'abc', 'ab'], saves: ['promise'], parse: trim, events: ['unmount'] },
 } satisfies Record<string, Scene>
 
-it.each(Object.entries(scenes))(
-  'FLD1 to FLD5 hold over %s',
-  (_name, scene) => {
-    const more = process.env.DEEP === '1' && scene.keys.length === 2 ? ['ab c'] : []
-    const { states, broken } = explore({ ...scene, keys: [...scene.keys, ...more] })
-    expect(broken).toBeUndefined()
-    expect(states).toBeGreaterThan(1000)
-  },
-  600_000,
-)
+it.each(Object.entries(scenes))('FLD1 to FLD5 hold over %s', (_name, scene) => {
+  const { states, broken } = explore(scene)
+  expect(broken).toBeUndefined()
+  expect(states).toBeGreaterThan(1000)
+})
+
+it.each(['draft', 'promise'] as const)('they hold for three keys over a %s', save => {
+  const scene = { keys: [...keys, 'ab c'], saves: [save], parse: trim, events: ['edit', 'unmount'] } as const
+  expect(explore(scene).broken).toBeUndefined()
+})
 
 const faults: readonly (readonly [rule: string, how: string, scene: keyof typeof scenes, from: string, to: string])[] =
   [
