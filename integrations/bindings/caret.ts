@@ -8,9 +8,11 @@ export const hasFocus = (element: TextElement): boolean =>
 
 /** Keeps the selection beside the same characters. */
 export function replaceText(element: TextElement, text: string): void {
-  const { value: old, selectionStart, selectionEnd, selectionDirection } = element
+  const { value, selectionStart, selectionEnd, selectionDirection } = element
   // Some inputs, such as those for `email`, have no selection. In Safari, setting one takes focus.
-  if (old === text || typeof selectionStart !== 'number' || !hasFocus(element)) return
+  if (value === text || typeof selectionStart !== 'number' || !hasFocus(element)) return
+  // A space that `trim` has dropped would hide that both texts end alike.
+  const old = text === text.trimEnd() && !text.startsWith(value.trimEnd()) ? value.trimEnd() : value
   const shared = Math.min(old.length, text.length)
   let [head, tail] = [0, 0]
   while (head < shared && old[head] === text[head]) head++

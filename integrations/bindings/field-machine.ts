@@ -63,7 +63,8 @@ export type Input<D> =
   /** `save` has given a draft, or its promise has resolved without one. */
   | { readonly type: 'returned'; readonly number: number; readonly draft: D | undefined }
   | { readonly type: 'kept' | 'committed' | 'withdrawn'; readonly number: number }
-  | { readonly type: 'failed'; readonly number: number; readonly error: Error }
+  /** `undecided`: the promise of `save` has rejected, but its text may be stored. */
+  | { readonly type: 'failed' | 'undecided'; readonly number: number; readonly error: Error }
 
 export type Effect<D> =
   | { readonly type: 'save'; readonly number: number; readonly text: string }
@@ -125,6 +126,8 @@ function recorded<D>(state: State<D>, input: Input<D>, effects: Effect<D>[]): St
     case 'withdrawn':
       return input.number === newest?.number ? withNewRun(state) : state
     case 'failed':
+    case 'undecided':
+      if (input.type === 'undecided' && input.number !== newest?.number) return ended(state, input.number, effects)
       if (input.number !== newest?.number || phase.type === 'failed') return state
       return { ...state, phase: { type: 'failed', error: input.error, holder: isKept(newest) ? 'draft' : 'page' } }
   }
@@ -153,6 +156,10 @@ function returned<D>(before: State<D>, number: number, draft: D | undefined, eff
     draft === undefined
       ? advanced(retiring(before, number, effects), number, 'committed')
       : advanced(withDraft(before, number, draft), number, 'drafted')
+  return ended(state, number, effects)
+}
+
+function ended<D>(state: State<D>, number: number, effects: Effect<D>[]): State<D> {
   const { newest, phase, isAttached } = state
   if (newest === undefined || newest.number === number || newest.progress === 'running' || phase.type === 'failed')
     return state

@@ -97,7 +97,11 @@ export class FieldDriver {
     return { value: text, readOnly: value === undefined, 'aria-invalid': error !== undefined, onFocus, onBlur }
   }
 
-  readonly set = (text: string): void => this.dispatch({ type: 'typed', text })
+  readonly set = (text: string): void => {
+    // Replacing the text ends a composition, and Chromium sends no event for that.
+    if (this.state.focus === 'composing' && text !== this.view.text) this.setFocus('focused')
+    this.dispatch({ type: 'typed', text })
+  }
 
   readonly reset = (): void => this.dispatch({ type: 'reset' })
 
@@ -105,7 +109,7 @@ export class FieldDriver {
     const { value } = event.target as TextElement
     // The input may have got the focus before the page's script ran.
     if (event.target !== this.element) this.onFocus(event)
-    this.set(value)
+    this.dispatch({ type: 'typed', text: value })
   }
 
   readonly onCompositionStart = (event: { readonly target: unknown }): void => {
@@ -192,8 +196,12 @@ export class FieldDriver {
       fail(thrown)
       return
     }
+    const onRejected = (thrown: unknown): void => {
+      if (Object(thrown).maybeCommitted === false) fail(thrown)
+      else this.dispatch({ type: 'undecided', number, error: errorOf(thrown) })
+    }
     if (isDraft(result)) follow(result)
-    else Promise.resolve(result).then(follow, fail)
+    else Promise.resolve(result).then(follow, onRejected)
   }
 }
 

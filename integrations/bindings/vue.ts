@@ -4,6 +4,7 @@ import {
   getCurrentScope,
   isProxy,
   isRef,
+  type MaybeRef,
   type MaybeRefOrGetter,
   onActivated,
   onDeactivated,
@@ -14,7 +15,7 @@ import {
   watch,
   watchEffect,
 } from 'vue'
-import type { Key, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
+import type { Key, KeyPart, Live, PresenceEntry, PresenceState } from '../../src/api/types.ts'
 import { type ClusterView, clusterStoreOf, type ViewedCluster } from './cluster-view.ts'
 import { type CommonProps, FieldDriver, type FieldOf, type FieldOptions, nameOfKey, type SaveText } from './field.ts'
 import {
@@ -139,26 +140,42 @@ export function useValue<V = unknown>(
  * ```
  */
 export function useField(
-  key: MaybeRefOrGetter<Key>,
+  key: MaybeRefOrGetter<Key | readonly MaybeRef<KeyPart>[]>,
   value: MaybeRefOrGetter<string | undefined>,
   save: SaveText,
   options: FieldOptions = {},
 ): Field {
-  const field = shallowRef(new FieldDriver(toValue(value), save, options))
+  const nameNow = (): string => nameOfKey([toValue(key)].flat().map(unref))
+  /** `save` names the other document as soon as the key has changed. */
+  const saveFor =
+    (own: string): SaveText =>
+    text => {
+      if (nameNow() !== own) throw new Error('the key has changed before this text could be saved')
+      return save(text)
+    }
+  let name = nameNow()
+  const field = shallowRef(new FieldDriver(toValue(value), saveFor(name), options))
   const view = shallowRef(field.value.current())
+
+  function fieldOfKey(): FieldDriver {
+    const now = nameNow()
+    if (now !== name) field.value = new FieldDriver(toValue(value), saveFor(now), options, field.value)
+    name = now
+    return field.value
+  }
+
   if (!isRenderedOnServer()) {
-    // At once, because `save` names the other document from then on.
+    // Not synchronous, because Vue assigns a component's props one by one.
+    watch(nameNow, fieldOfKey)
     watch(
-      () => nameOfKey([toValue(key)].flat().map(unref)),
-      (_, former, onCleanup) => {
-        if (former !== undefined) field.value = new FieldDriver(toValue(value), save, options, field.value)
-        const { subscribe, current } = field.value
+      field,
+      ({ subscribe, current }, _, onCleanup) => {
         view.value = current()
         onCleanup(subscribe(() => (view.value = current())))
       },
       { immediate: true, flush: 'sync' },
     )
-    watch([field, () => toValue(value)], ([now, text]) => now.receive(text, save, options))
+    watch([field, () => toValue(value)], () => fieldOfKey().receive(toValue(value), saveFor(name), options))
   }
   return {
     get input() {
@@ -168,8 +185,8 @@ export function useField(
     get error() {
       return view.value.error
     },
-    set: text => field.value.set(text),
-    reset: () => field.value.reset(),
+    set: text => fieldOfKey().set(text),
+    reset: () => fieldOfKey().reset(),
   }
 }
 

@@ -2,7 +2,7 @@
 import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
-import { createSSRApp, effectScope, h, shallowRef } from 'vue'
+import { createSSRApp, effectScope, h, nextTick, shallowRef } from 'vue'
 import { renderToString as renderVue } from 'vue/server-renderer'
 import { z } from 'zod'
 import { replaceText, type TextElement } from '../../../integrations/bindings/caret.ts'
@@ -64,6 +64,47 @@ function withPromises() {
 const refuse = (): never => {
   throw new Error('no')
 }
+
+it('keeps its text if the key passes through another one within one rendering', async () => {
+  const { field, key, type, lost } = withPromises()
+  type('Tea ')
+  key.value = ['b']
+  key.value = ['a']
+  await pass()
+  expect([field.input.value, lost]).toEqual(['Tea ', []])
+})
+
+it.each([
+  [new Error('no answer'), ['Tea1', 'Tea12', 'Tea12']],
+  [Object.assign(new Error('taken'), { maybeCommitted: false }), ['Tea1', 'Tea12']],
+])('saves again if an older promise rejects last, and may have been stored: %s', async (error, saved) => {
+  const { calls, type } = withPromises()
+  type('Tea1')
+  type('Tea12')
+  calls[1]!.resolve(undefined)
+  await pass()
+  calls[0]!.reject(error)
+  await pass()
+  expect(calls.map(({ text }) => text)).toEqual(saved)
+})
+
+it('follows the value again after set has ended a composition', async () => {
+  const { calls, field, target, value } = withPromises()
+  field.input.onCompositionstart({ target })
+  field.set('Milk')
+  calls[0]!.resolve(undefined)
+  value.value = 'Milk'
+  await pass(1000)
+  value.value = 'Oat milk'
+  await pass()
+  expect(field.input.value).toBe('Oat milk')
+})
+
+it('keeps the caret if the schema has trimmed the typed text', () => {
+  const element = elementOf('Alpha ', 2)
+  replaceText(element as unknown as TextElement, 'The Alpha')
+  expect(element.selectionStart).toBe(6)
+})
 
 it('is read-only while the value is loading', async () => {
   const { field, value } = withPromises()
@@ -158,6 +199,7 @@ it('reports failed text at another key, and a failure after unmounting', async (
   calls[0]!.reject(new Error('no'))
   await pass()
   key.value = ['b']
+  await nextTick()
   expect([field.input.value, field.error]).toEqual(['Tea', undefined])
   type('second')
   scope.stop()
@@ -175,13 +217,15 @@ it('reports lost text to the console by default', () => {
   expect(report.mock.calls).toEqual([[expect.stringContaining('useField'), new Error('no')]])
 })
 
-it('compares keys by their content and their types', () => {
+it('compares keys by their content and their types', async () => {
   const { key, lost, type } = mounted(refuse)
   const keys = (): Key[] => [[Uint8Array.of(1)], [1n], [1], ['1'], ['1', 2], ['1,2']]
   for (const [i, one] of keys().entries()) {
     key.value = one
+    await nextTick()
     type('Teas')
     key.value = keys()[i]!
+    await nextTick()
     expect(lost).toHaveLength(i)
   }
 })
