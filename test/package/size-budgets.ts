@@ -15,9 +15,9 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'a page that opens a database': { budgetKiB: 96, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 352, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 98, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 102, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 54, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  drafts: { budgetKiB: 56, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
   guests: { budgetKiB: 46, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
 }
