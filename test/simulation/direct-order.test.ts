@@ -88,6 +88,15 @@ const append = (letter: string) => (one: Note) => ({ ...one, text: one.text + le
 const errorOf = (writing: Promise<unknown>) => writing.catch(({ code, maybeCommitted }) => [code, maybeCommitted])
 
 describe.each(['peer', 'guest'] as const)('%s', kind => {
+  story(kind, 'the last call stays behind a long backlog of drafts and writes in turn', async ({ open, texts }) => {
+    const { draft, notes } = await open({ sendMs: 400 })
+    const calls: Promise<unknown>[] = []
+    for (let i = 0; i < 14; i++)
+      calls.push(draft.update(1, { text: `draft ${i}` }).committed, notes.update(1, { text: `write ${i}` }))
+    await Promise.all(calls)
+    expect((await texts())[0]).toBe('write 13')
+  })
+
   for (const [name, schema] of Object.entries({ plain: note, asynchronous: note.refine(async () => true) }))
     story(kind, `the last of any three calls stays, if the schema is ${name}`, async ({ open, texts }) => {
       const { draft, notes } = await open({ schema, sendMs: 200 })

@@ -2,7 +2,7 @@
  * Gives a direct write its place among the built-in drafts of its documents.
  *
  * K33 A direct write waits for the earlier built-in drafts of its documents, and later ones wait
- *     for it. No such wait lasts until a call fails that would have succeeded without it.
+ *     for it. A connected write keeps at least half of its time for itself.
  *
  *   wait                          ends early when
  *   of a write for drafts         a draft is stuck, or the database closes
@@ -11,6 +11,7 @@
  *                                 its time is over during an outage: it then fails as any write does
  *   of a draft for a write        the function or the schema of that write stalls, or that of a write
  *                                 ahead of it: either may be waiting for a draft
+ *                                 a later write has waited for a quarter of its time
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
@@ -192,14 +193,28 @@ export class DirectOrder {
     // The clock of timeouts stands still during an upload, which may be that of a draft.
     write.cancelTimer = this.isOutage
       ? timeoutClock(clock).after(leftMs, () => this.release(write))
-      : clock.after(leftMs / 2, () => this.hurry(write))
+      : clock.after(leftMs / 4, () => {
+          this.admitAhead(write)
+          write.cancelTimer = clock.after(leftMs / 4, () => this.hurry(write))
+        })
+  }
+
+  /**
+   * Drafts and writes in turn take a round trip each. Before this write gives up, the drafts ahead
+   * of it go out together, or they would land on top of it.
+   */
+  private admitAhead(write: Write): void {
+    if (this.waiting.has(write)) for (const one of this.chainTo(write)) if (one !== write) this.admitAll(one)
   }
 
   /** Ends the wait of this write, and of those that it is queued behind. */
   private hurry(write: Write): void {
-    if (this.waiting.size === 0) return
+    if (this.waiting.size > 0) for (const one of this.chainTo(write)) this.release(one)
+  }
+
+  private chainTo(write: Write): ReadonlySet<Write> {
     const all = [...this.writes]
-    for (const one of chained(all.slice(0, all.indexOf(write) + 1).reverse(), one => one === write)) this.release(one)
+    return chained(all.slice(0, all.indexOf(write) + 1).reverse(), one => one === write)
   }
 
   private release(write: Write): void {
