@@ -31,7 +31,9 @@ export interface CommonProps {
   readonly value: string
   readonly readOnly: boolean
   readonly 'aria-invalid': boolean
+  /** Keeps the typed text, with its spaces, while the user is in the element. */
   readonly onFocus: (event: { readonly target: unknown }) => void
+  /** Lets the element show the stored value once the text is saved. */
   readonly onBlur: () => void
 }
 

@@ -41,8 +41,11 @@ export interface LiveOptions {
 
 /** What `useField` gives an `input` or a `textarea`. */
 export interface InputProps extends CommonProps {
+  /** Shows and saves the text of the element. */
   readonly onChange: (event: { readonly target: unknown }) => void
+  /** Keeps other texts from replacing that of an input method. */
   readonly onCompositionStart: (event: { readonly target: unknown }) => void
+  /** Lets other texts show again. */
   readonly onCompositionEnd: () => void
 }
 
