@@ -28,12 +28,17 @@ export const isUndecided = (error: unknown): boolean =>
   error instanceof ForGuest || isTransient(error) || isPermanentDamage(error)
 
 /** Runs the app's code, and then `check` unless the code was too slow. Its error comes first. */
-export async function checkedAfter<T>(run: () => Promise<T>, check: () => Promise<void>): Promise<T> {
-  const result = await run().catch(async (error: unknown) => {
+export async function checkedAfter<T>(run: () => Promise<T>, check: () => Promise<void> | undefined): Promise<T> {
+  let result: T
+  try {
+    result = await run()
+  } catch (error) {
     if (!(error instanceof ForGuest)) await check()
     throw error
-  })
-  await check()
+  }
+  // Most runs need no check, and the writes of one document wait for each other's rules.
+  const checking = check()
+  if (checking !== undefined) await checking
   return result
 }
 

@@ -10,6 +10,8 @@ export function inTime<T>(clock: Pick<Clock, 'after'>, ms: number, what: string,
   return new Promise((resolve, reject) => {
     const message = `${what} has taken longer than ${ms} ms`
     const cancel = clock.after(ms, () => reject(limited('ruleMs', message)))
-    run().finally(cancel).then(resolve, reject)
+    const running = run()
+    running.then(cancel, cancel)
+    running.then(resolve, reject)
   })
 }

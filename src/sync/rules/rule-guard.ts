@@ -52,7 +52,7 @@ export async function guardedRule(host: GuardHost, who: Who, rule: Rule, attempt
   }
 }
 
-async function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promise<unknown> {
+function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned): Promise<unknown> {
   const { what, reading } = rule
   const watch = new ClaimWatch(who, cloned.claims ? 'cloning rule' : 'rule')
   const dropped = new Set<string>()
@@ -75,10 +75,10 @@ async function attempted(host: GuardHost, who: Who, rule: Rule, cloned: Cloned):
     judge,
   })
 
-  async function check(): Promise<void> {
+  function check(): Promise<void> | undefined {
     const suspects = suspectsIn(lookups.places, watch.empty, rule.source)
-    if (suspects.length === 0) return
-    await withFurtherRuns(host, async run => {
+    if (suspects.length === 0) return undefined
+    return withFurtherRuns(host, async run => {
       for (const one of suspects) {
         let left = probesMax
         const probe: Probe = async claims => {

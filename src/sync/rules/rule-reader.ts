@@ -71,13 +71,10 @@ export class RuleReader implements RuleState {
         return startOfCallSite(() => code(user, reader as this, clonesChange))
       }
     const again = codeWith(() => this.another())
-    return inEachReading(host, what, grants, async reading => {
+    return inEachReading(host, what, grants, reading => {
       const reader = reading.dropped.length === 0 ? this : this.another()
-      try {
-        return await guardedRule(host, who, { what, source, reading, code: codeWith(() => reader), again })
-      } finally {
-        if (reader !== this) this.adopt(reader)
-      }
+      const result = guardedRule(host, who, { what, source, reading, code: codeWith(() => reader), again })
+      return reader === this ? result : result.finally(() => this.adopt(reader))
     })
   }
 
