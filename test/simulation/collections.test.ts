@@ -31,7 +31,7 @@ const mutations: readonly Mutation[] = [
   },
   {
     file: 'src/collections/inference/changed-document.ts',
-    edits: [['made = yield* validatedChange(', `made = ${without('K5')} ? input : yield* validatedChange(`]],
+    edits: [['parsed = yield* validatedChange(', `parsed = ${without('K5')} ? input : yield* validatedChange(`]],
   },
   {
     file: 'src/collections/write/edits.ts',
