@@ -14,9 +14,9 @@
  */
 
 import { encodeText } from '../../src/base/text.ts'
-import { provideOverMigration } from '../../src/collections/inference/loaded.ts'
-import { overMigration } from '../../src/collections/inference/migrated-write.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
+import { provideOverMigration } from '../../src/collections/legacy/loaded.ts'
+import { overMigration } from '../../src/collections/legacy/migrated-write.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
 import type { DerivesBits } from '../../src/database/encryption.ts'

@@ -30,7 +30,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/inference/changed-document.ts',
+    file: 'src/collections/revision/changed-document.ts',
     edits: [['parsed = yield* validatedChange(', `parsed = ${without('K5')} ? input : yield* validatedChange(`]],
   },
   {
@@ -40,7 +40,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/inference/unknown-fields.ts',
+    file: 'src/collections/revision/unknown-fields.ts',
     edits: [['|| isRemoved) continue', `|| isRemoved || ${without('K6')}) continue`]],
   },
   {

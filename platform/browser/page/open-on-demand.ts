@@ -136,9 +136,7 @@ function requestParts(options: OpenOptions): void {
     hasDrafts && import('./drafts.ts'),
     hasDrafts && isClient(options) && import('./guest-drafts.ts'),
     hasDrafts && encryptionKey && import('./encryption.ts'),
-    hasDrafts &&
-      declared.some(one => one.version! > 1) &&
-      import('../../../src/collections/inference/migrated-write.ts'),
+    hasDrafts && declared.some(one => one.version! > 1) && import('../../../src/collections/legacy/migrated-write.ts'),
     (jobs || actions) && import('../../../src/timers/open-timers.ts'),
   ])
 }

@@ -11,7 +11,7 @@ import type { PendingChanges } from '../../database/collection-layer.ts'
 import { operandsOf } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
 import { valueAt } from '../format/values.ts'
-import type { Run } from '../inference/changed-document.ts'
+import type { Run } from '../revision/changed-document.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
 import { mapChange, ValueSet } from '../schema/operators.ts'
 

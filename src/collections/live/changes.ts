@@ -5,7 +5,7 @@ import { historyOf } from '../../core-ports/conflicts.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import { originalDocuments } from '../../database/equal-results.ts'
 import { type Fields, prefixBytes } from '../format/layout.ts'
-import { documentOf } from '../inference/migrated-document.ts'
+import { documentOf } from '../migrations/migrated-document.ts'
 import type { QueryPlan } from '../query/plan.ts'
 import type { Definition } from '../schema/definitions.ts'
 

@@ -15,7 +15,7 @@ import { decodeInteger, type Integer } from '../../raft-group/additions/addition
 import { type Catalog, collectionIn, isComplete, type StoredCollection, totalIn } from '../format/catalog.ts'
 import { catalogKey, rowsOf } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
-import { documentOf, orStored } from '../inference/migrated-document.ts'
+import { documentOf, orStored } from '../migrations/migrated-document.ts'
 import type { State } from '../query/state.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { issueOf } from '../schema/validation.ts'

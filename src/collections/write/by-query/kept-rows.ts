@@ -3,7 +3,7 @@ import { KeyMap } from '../../../base/key-map.ts'
 import type { EntryReader } from '../../../core-ports/entries.ts'
 import type { Fields } from '../../format/layout.ts'
 import { isOutdated } from '../../format/stored-document.ts'
-import { noteRead } from '../../inference/migrated-document.ts'
+import { noteRead } from '../../migrations/migrated-document.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import type { StoredDocument } from '../change.ts'
 

@@ -7,11 +7,11 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { AuthorCheck } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, type Path } from '../format/values.ts'
+import type { Stripped } from '../legacy/former-document.ts'
+import { loadOverMigration } from '../legacy/loaded.ts'
+import { missingIn } from '../revision/unknown-fields.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
-import type { Stripped } from './former-document.ts'
-import { loadOverMigration } from './loaded.ts'
-import { missingIn } from './unknown-fields.ts'
 
 /** A guest chooses the argument, and each of these fields is looked up in all collections. */
 const strippedMax = 256

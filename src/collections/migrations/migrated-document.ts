@@ -7,9 +7,9 @@ import { noteCollection } from '../../database/equal-results.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { isOutdated, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { copyOf } from '../format/values.ts'
+import { upgraded } from '../revision/revision.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { carriedOut, invalidDocument } from '../schema/validation.ts'
-import { upgraded } from './revision.ts'
 
 /**
  * Decodes a document as the app knows it. Returns a promise only if it has to be migrated.

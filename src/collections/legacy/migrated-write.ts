@@ -19,17 +19,19 @@ import {
   withoutFieldAt,
   withoutUndefined,
 } from '../format/values.ts'
+import { changedDocument, ofOlderVersion, type Run } from '../revision/changed-document.ts'
+import { declaredNames, type NamesAt, namesIn, objectsAt, withFieldsOf } from '../revision/declared-names.ts'
+import { partnersOf } from '../revision/list-pairs.ts'
+import { upgraded } from '../revision/revision.ts'
+import { missingIn } from '../revision/unknown-fields.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, placeOf } from '../schema/field-tree.ts'
 import { applied, mapChange, ValueSet } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { changedDocument, ofOlderVersion, type Run } from './changed-document.ts'
-import { declaredNames, type NamesAt, namesIn, objectsAt, withFieldsOf } from './declared-names.ts'
 import { assertConfirmed, type Doubts, hasTagsOf } from './doubted-base.ts'
 import { assertConverted } from './former-fields.ts'
-import { partnersOf } from './list-pairs.ts'
 import {
   common,
   differences,
@@ -43,8 +45,6 @@ import {
   touches,
   varied,
 } from './probes.ts'
-import { upgraded } from './revision.ts'
-import { missingIn } from './unknown-fields.ts'
 import { assertDerivedInSource, assertDetermined, completed, undetermined } from './without-base.ts'
 
 export interface OldWrite {

@@ -7,10 +7,10 @@ import { HarmonyError } from '../../base/errors.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isSame, valueAt } from '../format/values.ts'
+import { declaredNames, namesIn } from '../revision/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { declaredNames, namesIn } from './declared-names.ts'
 import { matches, Probes, remedy, type Sample, touches } from './probes.ts'
 
 /** What earlier drafts have written into a base: names, or `true` for any. A guest sends these. */
