@@ -4,6 +4,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Committed, ReadOptions, WriteOptions } from './call-types.ts'
 import type { Live } from './live-types.ts'
 import type { LockOption } from './lock-option.ts'
+import type { Migrations } from './migration-types.ts'
 import type { Changes, UpsertChanges } from './operator-types.ts'
 import type { Element, Field, FieldNames, Include, Included, Including, Indexable, Query } from './query-types.ts'
 import type { LiveTotalsOf, Summable, TotalDefinition, TotalsOf, TotalTypes } from './total-types.ts'
@@ -69,9 +70,14 @@ export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNa
   readonly totals?: D
   /**
    * Raise it when code that knows the former schema cannot read the new documents. Older code then
-   * gets `VERSION_MISMATCH`. Default: 1.
+   * gets `VERSION_MISMATCH`. Default: the highest version in `migrations`, or 1.
    */
   readonly version?: number
+  /**
+   * For each version after the first, the steps that say what has become of the fields. They carry
+   * stored documents and pending writes to the present schema.
+   */
+  readonly migrations?: Migrations
   /**
    * Turns a document of an older version into one that the schema accepts. You can declare the type
    * of the old documents: `migrate: (old: { id: string }) => …`.
@@ -96,6 +102,7 @@ export interface CollectionDefinition<
   readonly references?: R
   readonly totals?: Readonly<Record<string, TotalDefinition>>
   readonly version?: number
+  readonly migrations?: Migrations
   /** Turns a document of an older version into one that the schema accepts. */
   readonly migrate?: (document: Record<string, unknown>, from: number) => unknown
   /** Exists for the compiler only. */

@@ -89,6 +89,7 @@ export type {
 } from './collection-types.ts'
 export type { DocumentDraft, Draft, DraftCollection, DraftCollections, DraftRefusal } from './draft-types.ts'
 export type { Live } from './live-types.ts'
+export type { MigrationStep, Migrations } from './migration-types.ts'
 export type { Presence, PresenceEntry, PresenceState } from './presence-types.ts'
 export type { AnyOf, Include, Included, Indexable, Operators, Page, Query, Where } from './query-types.ts'
 export type { Check, Entry, Key, KeyPart, Op, Range, Reader, Scan, ScanOptions } from './reader-types.ts'

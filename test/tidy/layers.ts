@@ -387,7 +387,8 @@ const collectionLayers = [
 ]
 
 /** These lie with their feature, but lower folders need them. */
-const sharedInCollections = /\/(totals\/declared|words\/(loaded|document-words)|maintenance\/background)\.ts$/
+const sharedInCollections =
+  /\/((totals|migrations)\/declared|words\/(loaded|document-words)|maintenance\/background)\.ts$/
 
 /** Types are left out: a definition and a space name the parts of all layers that they carry. */
 export function collectionFolders(tree: Tree): Violation[] {

@@ -4,6 +4,13 @@ import type { HarmonyError as ThrownError } from '../../../src/base/errors.ts'
 export type * from '../../../src/api/types.ts'
 export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/errors.ts'
 export { collection } from '../../../src/collections/define.ts'
+export {
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from '../../../src/collections/migrations/define.ts'
 export { arrayRemove, arrayUnion, increment, patch } from '../../../src/collections/operators.ts'
 export { anyOf } from '../../../src/collections/query/any-of.ts'
 export {

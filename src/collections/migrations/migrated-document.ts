@@ -10,6 +10,8 @@ import { copyOf } from '../format/values.ts'
 import { upgraded } from '../revision/revision.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { carriedOut, invalidDocument } from '../schema/validation.ts'
+import { afterSteps } from './run-steps.ts'
+import { stepsAfter, stepsStartAt } from './steps.ts'
 
 /**
  * Decodes a document as the app knows it. Returns a promise only if it has to be migrated.
@@ -45,7 +47,9 @@ export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, ke
 export async function migrated(fields: Fields, from: number, definition: Definition): Promise<Fields> {
   const { name, key, migrate } = definition
   try {
-    const given = migrate === undefined ? fields : await migrate(copyOf(fields), from)
+    const start =
+      migrate === undefined || from >= stepsStartAt(definition) ? fields : await migrate(copyOf(fields), from)
+    const given = afterSteps(stepsAfter(definition, from), start as Fields)
     const document = await carriedOut(upgraded(definition, fields, given))
     // The document keeps its key, so under another id no read would find it.
     if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document

@@ -7,17 +7,17 @@ import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import type { EditedCollection } from '../../database/equal-results.ts'
 import type { RecentDocuments } from '../drafted/recent-documents.ts'
+import { migrationsOf } from '../migrations/declared.ts'
+import type { Versions } from '../migrations/steps.ts'
 import { type DeclaredTotal, totalsOf } from '../totals/declared.ts'
 import type { TextOptions } from '../words/loaded.ts'
 import type { MigrationMemory } from './migration-memory.ts'
 
-export interface Definition {
+export interface Definition extends Versions {
   readonly name: string
   readonly schema: StandardSchemaV1
   /** The field with the id. */
   readonly key: string
-  /** The version of the schema, from 1. */
-  readonly version: number
   readonly migrate: ((document: Readonly<Record<string, unknown>>, from: number) => unknown) | undefined
   /** Includes an index for each column with references. */
   readonly indexes: readonly DeclaredIndex[]
@@ -60,7 +60,7 @@ export interface DeclaredIndex extends TextOptions {
   readonly empties?: 'kept'
 }
 
-const names = { schema: 1, key: 1, indexes: 1, references: 1, totals: 1, version: 1, migrate: 1 }
+const names = { schema: 1, key: 1, indexes: 1, references: 1, totals: 1, version: 1, migrate: 1, migrations: 1 }
 const nameLengthMax = 100
 const versionMax = 1_000_000
 /** Limited so that an entry with a long id fits into a key if all its columns are missing. */
@@ -76,7 +76,9 @@ export function definitionsOf(given: CollectionDefinitions, builds = true): read
     if (name === '' || name.length > nameLengthMax)
       throw invalid(`the name of a collection has 1 to ${nameLengthMax} characters, not ${shown(name)}`)
     if (isSchema(definition)) throw invalid(`${at} is a schema; write ${name}: collection({ schema, key })`)
-    const { schema, key, indexes, references, totals, version = 1, migrate } = optionsOf(definition, names, at)
+    const options = optionsOf(definition, names, at)
+    const migrations = migrationsOf(options.migrations, `${at}.migrations`)
+    const { schema, key, indexes, references, totals, version = migrations.at(-1)?.version ?? 1, migrate } = options
     if (!isSchema(schema))
       throw invalid(`${at}.schema must be a schema with the Standard Schema interface, such as one of zod or valibot`)
     if (typeof key !== 'string' || key === '') throw invalid(`${at}.key must be the name of a field, not ${shown(key)}`)
@@ -103,6 +105,7 @@ export function definitionsOf(given: CollectionDefinitions, builds = true): read
       key,
       version,
       migrate,
+      migrations,
       indexes: [...declared, ...referring],
       declaredTotals: totalsOf(totals, `${at}.totals`),
     }

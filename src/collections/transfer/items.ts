@@ -207,6 +207,7 @@ function definitionOf({ name, key, indexes }: StoredCollection, version: number)
     key,
     version,
     migrate: undefined,
+    migrations: [],
     schema: { '~standard': { version: 1, vendor: 'harmonydb', validate: value => ({ value }) } },
     indexes: indexes
       .filter(({ state }) => state !== 'failed')

@@ -1,0 +1,13 @@
+/** The public types of declared migrations. */
+
+/**
+ * One step of a migration. Create it with `renameField`, `dropField`, `convertField`,
+ * `deriveFields` or `keepMutators`.
+ */
+export interface MigrationStep {
+  /** Exists for the compiler only. */
+  readonly '~step': true
+}
+
+/** For each version of a collection, the steps that lead to it from the version before. */
+export type Migrations = Readonly<Record<number, readonly MigrationStep[]>>

@@ -1,0 +1,56 @@
+/** The steps of a collection, as `declared.ts` has checked them. */
+import type { Fields } from '../format/layout.ts'
+
+/** The names of a dotted path. `*` stands for each element or entry. */
+export type StepPath = readonly string[]
+
+export interface Rename {
+  readonly kind: 'renameField'
+  readonly path: StepPath
+  readonly to: string
+}
+
+export interface Drop {
+  readonly kind: 'dropField'
+  readonly path: StepPath
+}
+
+export interface Convert {
+  readonly kind: 'convertField'
+  readonly path: StepPath
+  readonly convert: (value: unknown) => unknown
+}
+
+export interface Derive {
+  readonly kind: 'deriveFields'
+  readonly inputs: readonly string[]
+  readonly outputs: readonly string[]
+  readonly derive: (fields: Fields) => unknown
+}
+
+export type PathStep = Rename | Drop | Convert
+export type FieldStep = PathStep | Derive
+
+/** What leads to one version from the version before. */
+export interface Migration {
+  readonly version: number
+  readonly steps: readonly FieldStep[]
+  /** Undefined if the version has no `keepMutators`. */
+  readonly keptMutators: ReadonlySet<string> | undefined
+}
+
+export interface Versions {
+  /** The version of the schema, from 1. */
+  readonly version: number
+  /** Consecutive, and up to `version`. Empty if the app declares no steps. */
+  readonly migrations: readonly Migration[]
+}
+
+/** Steps lead from this version to the present one. Below it, only `migrate` knows the way. */
+export const stepsStartAt = ({ version, migrations }: Versions): number => version - migrations.length
+
+export const migrationsAfter = ({ migrations }: Versions, from: number): readonly Migration[] =>
+  migrations.filter(({ version }) => version > from)
+
+export const stepsAfter = (versions: Versions, from: number): readonly FieldStep[] =>
+  migrationsAfter(versions, from).flatMap(({ steps }) => steps)
