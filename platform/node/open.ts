@@ -120,6 +120,7 @@ async function openIn(use: DirectoryUse, options: OpenOptions): Promise<Database
   const layer =
     collections &&
     (await import('../../src/collections/layer.ts')).collectionLayer(collections, tell, !isGuest(cluster), warn)
+  layer?.assertKeepMutators(mutators)
   await layer?.load?.(mutators !== undefined)
   if (isGuest(cluster)) return openGuest(use, cluster, options, layer)
   const directory = await openStorageOf(options)

@@ -14,9 +14,9 @@
  */
 
 import { encodeText } from '../../src/base/text.ts'
+import { provideOverMigrate } from '../../src/collections/drafted/loaded.ts'
+import { overMigrate } from '../../src/collections/drafted/over-migrate.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
-import { provideOverMigration } from '../../src/collections/legacy/loaded.ts'
-import { overMigration } from '../../src/collections/legacy/migrated-write.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
 import type { DerivesBits } from '../../src/database/encryption.ts'
@@ -126,6 +126,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     this.process = process
     this.options = options
     this.layer = options.collections && collectionLayer<C>(options.collections, options.onEvent)
+    this.layer?.assertKeepMutators(options.mutators)
     const { encryptionKey } = options
     this.prepared = encryptionKey && this.prepare(encryptionKey)
     this.prepared?.catch(() => {}) // reported by `start`
@@ -367,7 +368,7 @@ export class SimulatedCluster {
   constructor(seed: number | string, { trace, ...options }: ClusterOptions = {}) {
     // An import would take real time, and the run would not repeat.
     provideTextRules(textRules)
-    provideOverMigration(overMigration)
+    provideOverMigrate(overMigrate)
     this.world = new World(seed, options)
     this.world.trace = trace
   }

@@ -8,10 +8,11 @@ import { DocumentCollection } from './collection.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { AuthorFields } from './drafted/author-fields.ts'
 import { draftDocuments } from './drafted/documents.ts'
+import { preloadOverMigrate } from './drafted/loaded.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
-import { loadOverMigration } from './legacy/loaded.ts'
+import { assertKeepMutators, refusalOfMutator } from './migrations/kept-mutators.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
 import { MigrationMemories } from './schema/migration-memory.ts'
@@ -62,7 +63,9 @@ export function layerOf<C extends CollectionDefinitions>(
     draftedArgument: (collection, write, given, pending) =>
       draftedArgument(declared.find(({ name }) => name === collection)!, write, given, recent, pending),
     fields: () => (fields ??= encodeFields(declared)),
-    authorCheck: ofAuthor => new AuthorFields(declared, ofAuthor),
+    authorCheck: ofAuthor => AuthorFields.of(declared, ofAuthor, ofAuthor === undefined ? 'unsigned draft' : 'draft'),
+    assertKeepMutators: mutators => assertKeepMutators(declared, mutators),
+    refusalOfMutator: (mutator, ofAuthor) => refusalOfMutator(declared, mutator, ofAuthor),
     draftDocuments: draftDocuments(recent),
     draftTargets(previews) {
       recent.start(previews)
@@ -72,8 +75,7 @@ export function layerOf<C extends CollectionDefinitions>(
       }
     },
     async load(hasDrafts) {
-      const migratesDrafts = hasDrafts && declared.some(({ version }) => version > 1)
-      await Promise.all([loadTextRules(...declared), migratesDrafts && loadOverMigration()])
+      await Promise.all([loadTextRules(...declared), hasDrafts && preloadOverMigrate(declared)])
     },
     in(access) {
       const definitions: readonly Definition[] = declared.map(one => ({

@@ -6,6 +6,7 @@
 import type { CollectionReaders, Collections, TransactionCollections } from '../api/collection-types.ts'
 import type { KeySpace } from '../api/types.ts'
 import type { ByteRange } from '../base/bytes.ts'
+import type { HarmonyError } from '../base/errors.ts'
 import type { PackedEntries } from '../core-ports/entries.ts'
 import type { Data } from '../core-ports/ports.ts'
 import type { Addition } from '../raft-group/additions/addition.ts'
@@ -168,8 +169,12 @@ export interface CollectionLayer<C> {
   ): DraftedArgument
   /** Encodes which fields the schemas declare, for a host or another tab. */
   readonly fields: () => Uint8Array
-  /** @param ofAuthor The `fields` of the page that made the call. */
-  authorCheck(ofAuthor: Uint8Array): AuthorCheck
+  /** @param ofAuthor The `fields` of the page that made the draft. Undefined before release 0.6. */
+  authorCheck(ofAuthor: Uint8Array | undefined): AuthorCheck | undefined
+  /** Why a draft of this mutator must not run (D38). @param ofAuthor As for `authorCheck`. */
+  refusalOfMutator(mutator: string, ofAuthor: Uint8Array | undefined): HarmonyError | undefined
+  /** Call it before the store is opened. @throws VALIDATION if a version lacks `keepMutators`. */
+  assertKeepMutators(mutators: object | undefined): void
   /** From this call on, the layer remembers the documents that the page has seen last. */
   draftTargets(previews: Previews): DraftTargets
   /** Loads what indexes and drafts need. Live queries cannot wait, and a page may go offline. */

@@ -137,7 +137,9 @@ export class DraftDriver implements SentDrafts {
       dismiss: call => this.dismiss(call),
       withdraw: call => this.withdraw(call),
       supersede: (call, former) => this.supersede(call, former),
-      isSendable: mutator => (elsewhere === undefined ? mutators.has(mutator) : mutator !== hiddenName),
+      isSendable: call => (elsewhere === undefined ? call.codeIn(mutators) !== undefined : call.mutator !== hiddenName),
+      outdatedBy: ({ mutator, author }) =>
+        mutator === hiddenName ? undefined : collections?.refusalOfMutator(mutator, author?.fields),
       targetIn: (mutator, argument) => documents.targetIn(mutator, argument),
       editOf: call => call.target && editOf!(call.target.collection, call.target.write, call.argument()),
       idsShownBy: call => this.ids.of(call),
@@ -288,7 +290,8 @@ export class DraftDriver implements SentDrafts {
 
   authorCheckOf(call: Call): AuthorCheck | undefined {
     const fields = this.otherFieldsOf(call)
-    return fields && this.options.collections?.authorCheck(fields)
+    const isUnsigned = call.isOfApp && call.author === undefined
+    return fields !== undefined || isUnsigned ? this.options.collections?.authorCheck(fields) : undefined
   }
 
   /** Takes a draft that the outbox has, whether this tab knows it or not. */

@@ -43,7 +43,7 @@ test('an open database needs no further script for transactions, spaces, past ve
   expect(requested).toEqual([])
 })
 
-test('only an app with drafts and a second version loads the code that migrates drafts, while it opens', async ({
+test('only an app with drafts and a version without steps loads the code for migrate, while it opens', async ({
   page,
 }) => {
   await runs(
@@ -51,12 +51,17 @@ test('only an app with drafts and a second version loads the code that migrates 
     `${opening}
     const schema = { '~standard': { version: 1, vendor: 'none', validate: value => ({ value }) } }
     const loaded = []
-    for (const [version, offline] of [[1, true], [2, false], [2, true]]) {
-      const db = await open({ name: 'app', offline, collections: { notes: { schema, key: 'id', version } } })
-      loaded.push(performance.getEntriesByType('resource').some(({ name }) => name.includes('/migrated-write-')))
+    for (const [offline, versions] of [
+      [true, {}],
+      [false, { version: 2 }],
+      [true, { migrations: { 2: [], 3: [] } }],
+      [true, { migrations: { 3: [] } }],
+    ]) {
+      const db = await open({ name: 'app', offline, collections: { notes: { schema, key: 'id', ...versions } } })
+      loaded.push(performance.getEntriesByType('resource').some(({ name }) => name.includes('/over-migrate-')))
       await db.close()
     }
-    equal(loaded, [false, false, true])`,
+    equal(loaded, [false, false, false, true])`,
   )
 })
 

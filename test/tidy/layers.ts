@@ -210,8 +210,8 @@ const layerEntries = [
   'src/database/encryption.ts',
   'src/backup/encrypted-spool.ts',
   'src/collections/layer.ts',
-  'src/collections/legacy/loaded.ts',
-  'src/collections/legacy/migrated-write.ts',
+  'src/collections/drafted/loaded.ts',
+  'src/collections/drafted/over-migrate.ts',
   'src/collections/words/loaded.ts',
   'src/collections/words/text-rules.ts',
   'src/drafts/open-drafts.ts',
@@ -404,6 +404,18 @@ export function collectionFolders(tree: Tree): Violation[] {
     }
   }
   return found
+}
+
+const legacy = { folder: 'src/collections/legacy/', door: 'src/collections/drafted/over-migrate.ts' }
+
+/** The folder is frozen, so no other code may come to depend on it. Types count, too. */
+export function legacyImports(tree: Tree): Violation[] {
+  const outside = [...tree.values()].filter(({ path }) => !path.startsWith(legacy.folder) && path !== legacy.door)
+  return outside.flatMap(({ path, imports }) =>
+    imports
+      .filter(({ target }) => target?.startsWith(legacy.folder))
+      .map(({ line }) => ({ path, line, message: `only ${legacy.door} imports ${legacy.folder}` })),
+  )
 }
 
 /** The folders of `src/drafts`, the lowest first. Two in one layer do not import each other. */

@@ -22,6 +22,7 @@ import {
   cycles,
   draftFolders,
   importDirection,
+  legacyImports,
   raftMeetsStorage,
   wholeCores,
 } from './layers.ts'
@@ -84,6 +85,21 @@ const rules: readonly Rule[] = [
         breaks: ['src/collections/schema/a.ts:1', 'src/collections/schema/a.ts:2'],
       },
       { files: { 'src/collections/other/a.ts': '' }, breaks: ['src/collections/other/a.ts:1'] },
+    ],
+  },
+  {
+    title: 'one file imports the code that only migrate needs',
+    check: legacyImports,
+    samples: [
+      {
+        files: {
+          'src/collections/legacy/a.ts': `import './b.ts'`,
+          'src/collections/legacy/b.ts': '',
+          'src/collections/drafted/over-migrate.ts': `import '../legacy/a.ts'`,
+          'src/collections/drafted/c.ts': `import('../legacy/a.ts')\nimport type { B } from '../legacy/b.ts'`,
+        },
+        breaks: ['src/collections/drafted/c.ts:1', 'src/collections/drafted/c.ts:2'],
+      },
     ],
   },
   {

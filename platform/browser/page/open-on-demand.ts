@@ -122,11 +122,23 @@ async function openWith<C extends CollectionDefinitions, M>(
 
 const isClient = ({ cluster }: OpenOptions): boolean => 'guest' in Object(cluster) || 'host' in Object(cluster)
 
+interface Declared {
+  readonly version?: number
+  readonly migrations?: object
+  readonly indexes?: object
+}
+
+/** Whether a version above the first has no steps. Object keys that are numbers come in order. */
+function lacksSteps({ version = 1, migrations }: Declared): boolean {
+  const [first = version + 1] = Object.keys(Object(migrations))
+  return Number(first) > 2
+}
+
 /** Asks for all scripts that these options need, so that none waits for a step of the opening. */
 function requestParts(options: OpenOptions): void {
   const { collections, mutators, offline, cluster, jobs, actions, encryptionKey } = options
   const hasDrafts = mutators || offline || 'host' in Object(cluster)
-  const declared: { version?: number; indexes?: object }[] = Object.values(Object(collections)).map(Object)
+  const declared: Declared[] = Object.values(Object(collections)).map(Object)
   const indexes = declared.flatMap(one => Object.values(Object(one.indexes)).map(Object))
   void Promise.allSettled([
     (collections || hasDrafts) && import('../../../src/live/live-page.ts'),
@@ -136,7 +148,7 @@ function requestParts(options: OpenOptions): void {
     hasDrafts && import('./drafts.ts'),
     hasDrafts && isClient(options) && import('./guest-drafts.ts'),
     hasDrafts && encryptionKey && import('./encryption.ts'),
-    hasDrafts && declared.some(one => one.version! > 1) && import('../../../src/collections/legacy/migrated-write.ts'),
+    hasDrafts && declared.some(lacksSteps) && import('../../../src/collections/drafted/over-migrate.ts'),
     (jobs || actions) && import('../../../src/timers/open-timers.ts'),
   ])
 }

@@ -100,6 +100,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
         !isGuest(cluster),
         warn,
       )
+    collections?.assertKeepMutators(options.mutators)
     // A browser never retries a failed dependency of a module. After the opening, such a failure
     // would leave the screen empty, without an error for the app to show.
     await Promise.all([

@@ -108,6 +108,7 @@ export async function collectionsOf(
   if (rules?.collections === undefined) return undefined
   const { collectionLayer } = await import('../../../src/collections/layer.ts')
   const layer = collectionLayer(rules.collections, onEvent)
+  layer.assertKeepMutators(rules.calls)
   await layer.load?.()
   return layer
 }

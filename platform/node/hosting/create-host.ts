@@ -6,6 +6,7 @@ import { inspect } from 'node:util'
 import type { CollectionDefinitions, Database, NoNames } from '../../../src/api/types.ts'
 import { CommitBudget } from '../../../src/base/commit-budget.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { assertKeepMutators } from '../../../src/collections/migrations/kept-mutators.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { optionsOf } from '../../../src/core-ports/option-names.ts'
 import { invalid, shown } from '../../../src/core-ports/options.ts'
@@ -192,7 +193,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const keys = hostKeysOf(given.key)
   const rules = checkedRules(given.rules ?? { version: 1 })
   // Otherwise each room would fail when it opens.
-  if (rules.collections !== undefined) definitionsOf(rules.collections, true)
+  if (rules.collections !== undefined) assertKeepMutators(definitionsOf(rules.collections, true), rules.calls)
   const limits = { memoryBytes: cacheBytesOf(), ...checkedLimits(given.limits, hostLimitsDefault, 'limits') }
   const roomLimits = checkedLimits(given.roomLimits, roomLimitsDefault, 'roomLimits')
   const addresses = cellAddresses(given.cell)

@@ -6,34 +6,43 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { AuthorCheck } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isRecord, type Path } from '../format/values.ts'
-import type { Stripped } from '../legacy/former-document.ts'
-import { loadOverMigration } from '../legacy/loaded.ts'
+import { fieldOf, type Path } from '../format/values.ts'
+import { assertNoFormerField, type OldInput } from '../migrations/former-writes.ts'
+import { stepsStartAt } from '../migrations/steps.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { loadOverMigrate } from './loaded.ts'
 
 /** A guest chooses the argument, and each of these fields is looked up in all collections. */
 const strippedMax = 256
 
-/** The fields that an update removes. */
-const removedIn = (given: unknown, path: Path = []): Path[] =>
-  given === undefined
-    ? [path]
-    : isRecord(given)
-      ? Object.keys(given).flatMap(name => removedIn(given[name], [...path, name]))
-      : []
+/**
+ * What runs, and so whose fields are known. A draft from before release 0.6 is `unsigned`: it
+ * counts as version 1, and the fields are at most those of the page that sends it.
+ */
+export type CallKind = 'draft' | 'unsigned draft' | 'direct call'
 
 export class AuthorFields implements AuthorCheck {
+  /** The first input with fields of a schema that is not older than this one. */
+  unknown: { readonly definition: Definition; readonly paths: readonly Path[] } | undefined
   private readonly definitions: readonly Definition[]
   private readonly declared: DeclaredFields
-  private readonly stripped: Stripped[] = []
+  private readonly kind: CallKind
+  private readonly older: OldInput[] = []
   /** The documents of the collections whose fields the schema of the argument has stripped. */
   private readonly written = new Map<string, Fields[]>()
 
-  constructor(definitions: readonly Definition[], fields: Uint8Array) {
+  private constructor(definitions: readonly Definition[], fields: Uint8Array | undefined, kind: CallKind) {
     this.definitions = definitions
-    this.declared = new DeclaredFields(fields)
+    this.declared = new DeclaredFields(fields ?? new Uint8Array())
+    this.kind = kind
+  }
+
+  /** Undefined if the run needs no check. @param fields Undefined if they are not known. */
+  static of(definitions: readonly Definition[], fields: Uint8Array | undefined, kind: CallKind) {
+    const crossesSteps = kind === 'unsigned draft' && definitions.some(({ migrations }) => migrations.length > 0)
+    return fields !== undefined || crossesSteps ? new AuthorFields(definitions, fields, kind) : undefined
   }
 
   onWrite(collection: string, given: unknown, document: unknown, stored?: unknown): void {
@@ -41,18 +50,12 @@ export class AuthorFields implements AuthorCheck {
     if (definition === undefined) return
     const results = [document as Fields]
     this.written.get(collection)?.push(...results)
-    const paths = missingIn(document, given, true)
-    if (definition.version > 1 && this.isOlder(collection)) {
-      if (stored !== undefined) paths.push(...removedIn(given))
-      // A loose schema stores the value under its former name, where the app no longer looks.
-      paths.push(...missingIn(stored ?? {}, given, true))
-    }
-    this.note(definition, given, paths, results, stored)
+    this.note({ definition, given, stored, lost: missingIn(document, given, true), results, isWrite: true })
   }
 
   onUndeclared(collection: string, place: Path): void {
     const definition = this.definitions.find(({ name }) => name === collection)
-    if (definition !== undefined) this.note(definition, {}, [place], [])
+    if (definition !== undefined) this.note({ definition, given: {}, lost: [place], results: [], isWrite: false })
   }
 
   isOlder(collection: string): boolean {
@@ -67,17 +70,12 @@ export class AuthorFields implements AuthorCheck {
     for (const definition of paths.length === 0 ? [] : this.definitions) {
       const results: Fields[] = []
       this.written.set(definition.name, results)
-      this.note(definition, given, paths, results)
+      this.note({ definition, given, lost: paths, results, isWrite: false })
       for (const step of new Set(paths.map(path => path[0]!))) {
-        const inner = paths.filter(path => path[0] === step).map(path => path.slice(1))
-        this.note(definition, fieldOf(given, step), inner, results)
+        const lost = paths.filter(path => path[0] === step).map(path => path.slice(1))
+        this.note({ definition, given: fieldOf(given, step), lost, results, isWrite: false })
       }
     }
-  }
-
-  /** The first input with fields of a schema that is not older than this one. */
-  get unknown(): Stripped | undefined {
-    return this.stripped.find(({ version, definition }) => version >= definition.version)
   }
 
   assertKnown(): void {
@@ -90,17 +88,23 @@ export class AuthorFields implements AuthorCheck {
     )
   }
 
-  async assertMigrated(): Promise<void> {
-    const older = this.stripped.filter(one => one.version < one.definition.version && one.results.length > 0)
-    if (older.length > 0) await (await loadOverMigration()).assertConverted(older)
+  assertMigrated(): Promise<void> | undefined {
+    // Without its author's fields, a new version with `migrate` is how an app drops fields.
+    const declared = this.kind === 'draft' ? this.declared : undefined
+    const inputs = this.older.filter(({ results }) => results.length > 0)
+    for (const input of inputs) assertNoFormerField(input, declared)
+    const beforeSteps = inputs.filter(({ from, definition }) => from < stepsStartAt(definition))
+    if (declared === undefined || beforeSteps.length === 0) return undefined
+    return loadOverMigrate().then(({ assertOldInputs }) => assertOldInputs(beforeSteps, declared))
   }
 
-  private note(definition: Definition, given: unknown, among: Path[], results: Fields[], stored?: unknown): void {
-    const isFormer = (path: Path): boolean => this.declared.isUnknownTo(definition, path)
-    const paths = among.filter(isFormer)
-    const version = paths[0] && this.declared.versionAt(definition, paths[0])
-    const isNew = (path: Path): boolean => this.declared.isNewIn(definition, path)
-    if (version !== undefined)
-      this.stripped.push({ definition, version, given: given as Fields, stored, paths, results, isNew, isFormer })
+  private note(input: Omit<OldInput, 'from'>): void {
+    const { definition, lost } = input
+    const paths = lost.filter(path => this.declared.isUnknownTo(definition, path))
+    const shown = paths[0] && this.declared.versionAt(definition, paths[0])
+    if (shown !== undefined && shown >= definition.version) this.unknown ??= { definition, paths }
+    if (this.kind === 'direct call' || definition.version === 1) return
+    const from = this.kind === 'draft' ? (shown ?? this.declared.versionOf(definition)) : 1
+    if (from !== undefined && from < definition.version) this.older.push({ ...input, from })
   }
 }

@@ -6,10 +6,8 @@ import { invalid } from '../../core-ports/options.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
 import type { Fields } from '../format/layout.ts'
-import { type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
+import type { StoredBytes } from '../format/stored-document.ts'
 import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
-import { loadOverMigration } from '../legacy/loaded.ts'
-import type { Update } from '../legacy/migrated-write.ts'
 import { migrated } from '../migrations/migrated-document.ts'
 import type { Run } from '../revision/changed-document.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../revision/declared-names.ts'
@@ -22,6 +20,7 @@ import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
+import { loadOverMigrate } from './loaded.ts'
 import { namesFor, namesOfDraft, tagsAgainst, withoutLeft } from './names.ts'
 import { eitherOf } from './or-insert.ts'
 import { withFillings } from './output.ts'
@@ -87,48 +86,22 @@ export function draftedEdit(
       return carriedOut(withNames(definition, { write, fields, names, editOf: filledEditOf }, current))
     })
   }
-  // `undefined` leaves a field with a default alone, so the base's value must not be written back.
-  // A base that newer code has read comes without `made`, so the author names those fields.
-  const defaulted: unknown[] = [names?.['defaulted']].flat()
-  const isWritten = ([field, value]: [string, unknown], known: Fields | undefined): boolean =>
-    write === 'put' ||
-    fields[field] !== undefined ||
-    (value === undefined ? !defaulted.includes(field) : !isSame(value, fieldOf(known, field)))
-  /** The variant of the base has stripped a field of the update, which another one would keep. */
-  const isOfOtherVariant = async (current: Fields, former: Fields | undefined): Promise<boolean> => {
-    const tags = base === undefined ? [] : tagsAgainst(names, base, fields)
-    if (tags.length === 0 || former !== undefined) return tags.some(tag => !isSame(base![tag], former![tag]))
-    return !(await (await loadOverMigration()).hasTagsOf(definition, from, base!, tags, current))
-  }
-  const doubts = { refused: fieldOf(argument, 'refused'), undecided: fieldOf(argument, 'undecided') }
-  // A field that the new version has dropped is no typing error.
-  const quiet = { ...definition, warn: undefined }
   const migrating = (plain: Edit): Edit =>
     over(plain, async (current, stored) => {
-      // A document that is not rewritten yet also has what others have written since the base.
-      const former = stored !== undefined && schemaVersionOf(stored) === from ? storedFields(stored, name) : undefined
-      const [known, output] = (await isOfOtherVariant(current, former)) ? [] : [base, made]
-      const given = Object.fromEntries(Object.entries({ ...fields, ...output }).filter(one => isWritten(one, known)))
-      const author = namesFor(names, merged(former ?? known ?? current, fields))
-      const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
       // Only a patched field is certain to be the same in both versions.
       const isKept = (place: Place, field: string) => place.length > 0 && isDeclared(current, place, field)
-      const filled = withFillings(names?.['filled'], current, given, isKept)
-      const isOutput = write === 'put' || !!known
-      return (await loadOverMigration()).migratedWrite(
-        quiet,
+      const { afterOldDraft } = await loadOverMigrate()
+      return afterOldDraft(
+        definition,
         {
-          write,
-          from,
-          fields: filled,
-          isOutput,
-          author,
-          base: former ?? known,
-          doubts: former ? undefined : doubts,
-          defaults,
+          ...{ write, from, fields, names, base, made, defaults },
+          doubts: { refused: fieldOf(argument, 'refused'), undecided: fieldOf(argument, 'undecided') },
+          tags: base === undefined ? [] : tagsAgainst(names, base, fields),
+          authorOf: document => namesFor(names, document),
+          filled: given => withFillings(names?.['filled'], current, given, isKept),
         },
         current,
-        update,
+        stored,
       )
     })
   return write === 'update' ? migrating(edit) : migrated(fields, from, definition).then(one => migrating(editOf(one)))

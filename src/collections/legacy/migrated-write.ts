@@ -30,7 +30,7 @@ import { fieldsOf, placeOf } from '../schema/field-tree.ts'
 import { applied, mapChange, ValueSet } from '../schema/operators.ts'
 import { carriedOut, probed, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { assertConfirmed, type Doubts, hasTagsOf } from './doubted-base.ts'
+import { assertConfirmed, type Doubts } from './doubted-base.ts'
 import { assertConverted } from './former-fields.ts'
 import {
   common,
@@ -86,7 +86,7 @@ interface Merging {
 }
 
 /** Returns the document to store. @throws VALIDATION */
-async function migratedWrite(
+export async function migratedWrite(
   definition: Definition,
   draft: OldWrite,
   current: Fields,
@@ -506,6 +506,3 @@ async function assertEffect(merging: Merging, routes: readonly Route[], document
   )
   if (doubtful !== undefined) throw changedSince(probes, doubtful)
 }
-
-/** What `loaded.ts` loads. */
-export const overMigration = { migratedWrite, assertConverted, hasTagsOf }

@@ -89,8 +89,8 @@ export interface AuthorCheck {
   isOlder(collection: string): boolean
   /** @throws VERSION_MISMATCH for a lost value of a schema that is not older. */
   assertKnown(): void
-  /** @throws VALIDATION for a lost value of an older schema, if `migrate` would have kept it. */
-  assertMigrated(): Promise<void>
+  /** @throws VALIDATION for a lost value of an older schema, unless the migration drops it. */
+  assertMigrated(): Promise<void> | undefined
 }
 
 /** The arguments of a query or a total, as the app has passed them. */

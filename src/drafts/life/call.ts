@@ -31,7 +31,9 @@ export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
   supersede?(call: Call, former: Draft): Promise<void>
-  isSendable?(mutator: string): boolean
+  isSendable?(call: Call): boolean
+  /** Why a schema change forbids the draft of an app's mutator to run (D38). */
+  outdatedBy?(call: Call): HarmonyError | undefined
   targetIn?(mutator: string, argument: unknown): Target | undefined
   editOf?(call: Call): DraftTarget | undefined
   idsShownBy?(call: Call): readonly ShownId[]
@@ -53,6 +55,8 @@ export class Call extends Handle implements Draft, Life {
   readonly isOwn: boolean
   readonly isOfApp: boolean
   readonly isSendable: boolean
+  /** As `CallHost.outdatedBy`. */
+  readonly outdated: HarmonyError | undefined
   readonly target: Target | undefined
   readonly author: Author | undefined
   stored: StoredDraft | undefined
@@ -114,13 +118,14 @@ export class Call extends Handle implements Draft, Life {
     this.mutator = mutator
     this.isOwn = isOwn
     this.isOfApp = parseBuiltIn(mutator) === undefined
-    this.isSendable = host.isSendable?.(mutator) === true
     const argument = this.argument()
     const builtIn = !this.isOfApp && typeof argument === 'object' && (argument as DraftedArgument | null)
     this.args = builtIn ? asPassed(unpackOperators(builtIn)) : argument
     this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
     this.likelyClaim = builtIn ? claimIn(builtIn) : undefined
     this.author = author && decodeAuthor(author)
+    this.outdated = this.isOfApp && !isOwn ? host.outdatedBy?.(this) : undefined
+    this.isSendable = host.isSendable?.(this) === true
     this.target = host.targetIn?.(mutator, this.args)
     this.edit = host.editOf?.(this)
     this.base = isOwn && this.edit !== undefined && hasBase(mutator) ? 'reading' : 'recorded'
@@ -141,6 +146,12 @@ export class Call extends Handle implements Draft, Life {
     this.added = added
     this.kept = added.then(() => recorded)
     this.kept.catch(() => {})
+  }
+
+  /** The function that runs for this draft. An outdated one fails, even without its mutator. */
+  codeIn<F>(mutators: ReadonlyMap<string, F>): F | (() => Promise<never>) | undefined {
+    const { outdated } = this
+    return outdated === undefined ? mutators.get(this.mutator) : () => Promise.reject(outdated)
   }
 
   /** A fresh copy of the argument, which the app has not seen. Undefined if it is unreadable. */

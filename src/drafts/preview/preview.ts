@@ -230,7 +230,7 @@ export class Preview {
 
   private async run(call: Call, host: PreviewHost, retries = 1, record = new PreviewRun(call, host)): Promise<Step> {
     const { mutators, elsewhere } = host
-    const mutator = mutators.get(call.mutator)
+    const mutator = call.codeIn(mutators)
     const trace = new Trace()
     let ops: readonly CoreOp[] = []
     // The ids of a guest follow from the serial.

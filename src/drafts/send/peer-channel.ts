@@ -6,7 +6,7 @@
  *      its commit. Any other draft that the watermark has reached is refused, or renumbered (D21).
  * D20  A draft is refused only as the first of its transaction, on the newest state, and its batch
  *      ends there. So the watermark passes a refusal only after the outbox has stored it.
- * D29  No run of a mutator strips a value that its author has declared, unless `migrate` drops it.
+ * D29  No run of a mutator strips a value that its author has declared, unless that is dropped.
  *      A tab whose version is not higher leaves the draft pending. Others refuse it, as hosts do.
  */
 
@@ -210,7 +210,7 @@ export class PeerChannel implements DraftChannel {
     // Decoded for each attempt, because a mutator may change what it gets.
     const argument = await life.argumentOf(draft, 'here')
     tx.assertOpen()
-    attempt.running = Promise.resolve(mutators.get(draft.mutator)!(tx, argument))
+    attempt.running = Promise.resolve(call.codeIn(mutators)!(tx, argument))
     call.isRunning = true
     try {
       await attempt.running

@@ -7,6 +7,7 @@
 
 import type { CollectionDefinitions } from '../../api/types.ts'
 import { isHarmonyError } from '../../base/errors.ts'
+import { preloadOverMigrate } from '../../collections/drafted/loaded.ts'
 import {
   type Catalog,
   collectionIn,
@@ -25,8 +26,6 @@ import {
 import { indexStateIn } from '../../collections/format/index-state.ts'
 import { CatalogMemory, type KnownCatalog } from '../../collections/format/known-catalog.ts'
 import { catalogKey, prefixOf } from '../../collections/format/layout.ts'
-import { provideOverMigration } from '../../collections/legacy/loaded.ts'
-import { overMigration } from '../../collections/legacy/migrated-write.ts'
 import { Misfits } from '../../collections/query/misfits.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/schema/definitions.ts'
 import { provideTextRules } from '../../collections/words/loaded.ts'
@@ -66,7 +65,6 @@ export class HostDocuments {
   /** @throws VALIDATION */
   constructor(core: Data, collections: CollectionDefinitions) {
     provideTextRules(textRules)
-    provideOverMigration(overMigration)
     this.core = core
     this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
@@ -78,6 +76,9 @@ export class HostDocuments {
    * @throws As `createCollections`.
    */
   async load(): Promise<void> {
+    // Not within the time limit of a draft, or after a deployment has replaced the script.
+    const loading = preloadOverMigrate(this.definitions)
+    if (loading !== undefined) await loading
     const { timeline } = this.memory
     const readIn = timeline()
     const known = await createCollections(this.core, this.definitions).catch(error => {

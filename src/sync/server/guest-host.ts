@@ -11,6 +11,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { hexEncode } from '../../base/hex.ts'
 import { isGeneratedSecret } from '../../base/secret.ts'
 import type { Tenant } from '../../base/shares.ts'
+import { assertKeepMutators } from '../../collections/migrations/kept-mutators.ts'
 import { invalid } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
@@ -137,6 +138,7 @@ export class GuestHost implements OpenRoom {
       },
     }
     this.documents = rules.collections && new HostDocuments(core, rules.collections)
+    assertKeepMutators(this.documents?.definitions ?? [], rules.calls)
     this.db = db
     const inForce = { version: rules.version, hash: gateway.rulesHash }
     const ofRules = { rules, limits, documents: this.documents, clock: core.clock, report }

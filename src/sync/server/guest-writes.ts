@@ -16,6 +16,7 @@ import type { Budget } from '../../base/budget.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { sharedError } from '../../base/shared-error.ts'
 import { AuthorFields } from '../../collections/drafted/author-fields.ts'
+import { refusalOfMutator } from '../../collections/migrations/kept-mutators.ts'
 import { LostConflicts } from '../../core-ports/conflicts.ts'
 import { isNote } from '../../core-ports/merge-notes.ts'
 import { readDefaults } from '../../core-ports/options.ts'
@@ -23,6 +24,7 @@ import { endsWithin, pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/format/built-in.ts'
+import { refusedBy } from '../../drafts/format/refusal.ts'
 import type { Inserted } from '../../drafts/life/claims.ts'
 import type { Clock } from '../../platform.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
@@ -448,7 +450,14 @@ export class GuestWrites {
     const { documents, calls } = this.host
     const ofAuthor = recordOf(request)?.fields
     const fields = ofAuthor instanceof Uint8Array ? ofAuthor : this.fields
-    const author = fields && new AuthorFields(documents?.definitions ?? [], fields)
+    const definitions = documents?.definitions ?? []
+    if (isDraft(request)) {
+      // A page without collections declares nothing.
+      const refusal = refusalOfMutator(definitions, request.name, ofAuthor ? (fields ?? new Uint8Array()) : undefined)
+      if (refusal !== undefined) throw new ForGuest(refusedBy(refusal.code, refusal.message))
+    }
+    const kind = !isDraft(request) ? 'direct call' : ofAuthor ? 'draft' : 'unsigned draft'
+    const author = AuthorFields.of(definitions, fields, kind)
     // Only a draft has been on a screen with ids of its own.
     const caller = isDraft(request) ? await this.callerIn(tx) : undefined
     const settle = caller ? deriveIds(tx, request, caller) : () => tx.documentsWritten()
@@ -456,8 +465,8 @@ export class GuestWrites {
     const result = await calls.run(request, this.writer.who, tx, work => this.inTransaction(tx.leftMs(), work), author)
     await settle()
     assertKnownToHost(author)
-    // For a call or a page of 0.5, a new version is how an app drops fields.
-    if (ofAuthor) await author?.assertMigrated()
+    const checking = author?.assertMigrated()
+    if (checking !== undefined) await checking
     return { result, inserted: await inserted?.() }
   }
 

@@ -2,6 +2,7 @@
 import type { CollectionsOf } from '../../../../src/api/rule-call-types.ts'
 import type { Database, DatabaseOf, OpenOptionsOf, Who } from '../../../../src/api/types.ts'
 import { isHarmonyError } from '../../../../src/base/errors.ts'
+import { assertKeepMutators } from '../../../../src/collections/migrations/kept-mutators.ts'
 import { definitionsOf } from '../../../../src/collections/schema/definitions.ts'
 import { latestVersion } from '../../../../src/core-ports/latest-version.ts'
 import { optionsOf } from '../../../../src/core-ports/option-names.ts'
@@ -83,8 +84,8 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
   const names = { room: 1, creator: 1, onError: 1 } as const
   const { room: name = 'test', creator, onError } = optionsOf(options, names, 'the options of testHost')
   const who = creator === undefined ? undefined : whoOf(creator, 'creator')
-  const { collections } = checkedRules(rules)
-  if (collections !== undefined) definitionsOf(collections, true)
+  const { collections, calls } = checkedRules(rules)
+  if (collections !== undefined) assertKeepMutators(definitionsOf(collections, true), calls)
   const report = reportTo(onError)
   const isStrict = onError === undefined
   const [clock, crashes, keepAlive] = [new TestClock(), new Crashes(), new KeepAlive()]
