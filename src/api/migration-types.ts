@@ -1,4 +1,4 @@
-/** The public types of declared migrations. */
+/** The public types of the steps that an app declares in the option `migrations`. */
 
 /**
  * One step of a migration. Create it with `renameField`, `dropField`, `convertField`,

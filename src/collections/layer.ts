@@ -2,6 +2,7 @@
 
 import type { CollectionDefinitions, Collections } from '../api/collection-types.ts'
 import type { DatabaseEvent } from '../api/types.ts'
+import { invalid } from '../core-ports/options.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
 import { sliced } from '../database/pacing.ts'
 import { DocumentCollection } from './collection.ts'
@@ -12,6 +13,7 @@ import { preloadOverMigrate } from './drafted/loaded.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
+import { migrateWarnings } from './migrations/declared.ts'
 import { assertKeepMutators, refusalOfMutator } from './migrations/kept-mutators.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
@@ -41,8 +43,22 @@ export function collectionLayer<C extends CollectionDefinitions>(
     warned.add(message)
     onWarning?.(message)
   }
-  const definitions = definitionsOf(given, builds).map(one => ({ ...one, warn: onWarning && warn }))
+  const definitions = definitionsOf(given, builds).map(one => ({
+    ...one,
+    warn: onWarning && warn,
+    report: reporterTo(onEvent),
+  }))
+  for (const message of migrateWarnings(definitions)) warn(message)
   return layerOf(definitions, onEvent, builds)
+}
+
+function reporterTo(onEvent: (event: DatabaseEvent) => void): NonNullable<Definition['report']> {
+  const reported = new Set<string>()
+  return (field, message) => {
+    if (reported.has(field) || reported.size === warningsMax) return
+    reported.add(field)
+    onEvent({ type: 'error', error: invalid(message()) })
+  }
 }
 
 /** As `collectionLayer`, for definitions that are checked already. */

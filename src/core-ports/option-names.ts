@@ -120,13 +120,17 @@ export function optionsOf<T extends object>(given: T | undefined, names: object,
 function assertKnown(options: object, name: string, names: object): void {
   if (!Object.hasOwn(options, name) || (options as Record<string, unknown>)[name] === undefined) return
   const all = Object.keys(names)
-  const near = all
-    .map(one => ({ one, letters: distance(one.toLowerCase(), name.toLowerCase().slice(0, 40)) }))
-    .filter(({ one, letters }) => letters <= Math.ceil(one.length / 3))
-    .sort((a, b) => a.letters - b.letters)[0]
-  const advice = near === undefined ? `the options are ${all.join(', ')}` : `did you mean "${near.one}"?`
+  const near = nearestName(name, all)
+  const advice = near === undefined ? `the options are ${all.join(', ')}` : `did you mean "${near}"?`
   throw invalid(`unknown option ${JSON.stringify(name.slice(0, 40))}; ${advice}`)
 }
+
+/** The name that a misspelt one most likely stands for. Undefined if none is near. */
+export const nearestName = (name: string, all: readonly string[]): string | undefined =>
+  all
+    .map(one => ({ one, letters: distance(one.toLowerCase(), name.toLowerCase().slice(0, 40)) }))
+    .filter(({ one, letters }) => letters <= Math.ceil(one.length / 3))
+    .sort((a, b) => a.letters - b.letters)[0]?.one
 
 /** How many letters must be inserted, removed or replaced. */
 function distance(a: string, b: string): number {

@@ -8,6 +8,7 @@
  */
 import type { WatchEvent } from '../api/types.ts'
 import { HarmonyError } from '../base/errors.ts'
+import { versionIn } from '../collections/migrations/declared.ts'
 import type { Rules } from '../sync/rules/rules.ts'
 import type { Registry } from './registry.ts'
 
@@ -33,7 +34,7 @@ type Occasion = 'write' | 'entry'
 
 export const usedVersionsKey = ['rules']
 const none: Versions = { entered: 1, recordedBy: 1, schemas: new Map() }
-const howToConvert = 'in the rules and in the pages, with a migrate that converts newer documents back'
+const howToConvert = 'in the rules and in the pages, with a migration that converts newer documents back'
 
 export function mergedVersions(a: Versions | undefined, b: Versions | undefined): Versions | undefined {
   if (a === undefined || b === undefined) return a ?? b
@@ -63,7 +64,7 @@ export class UsedVersions {
   }
 
   private get schemas(): (readonly [name: string, version: number])[] {
-    return Object.entries(this.host.rules.collections ?? {}).map(([name, { version = 1 }]) => [name, version])
+    return Object.entries(this.host.rules.collections ?? {}).map(([name, one]) => [name, versionIn(one)])
   }
 
   /** A write needs no `record` first. */

@@ -163,18 +163,23 @@ const mayExportDefault =
   /(^|\/)(vite|vitest|tsup|playwright)\.config\.ts$|(^|\/)test\/browser\/.*\.config\.ts$|^site\/\.vitepress\/|^test\/runner\/(progress|coverage-environment)\.mjs$|^demo\/office\/rules\.mjs$|^examples\/\w+\/server\/rules\.ts$/
 
 /**
- * The only `any` is in `db.call` of a page that lacks the type of the rules. With `unknown`, such a
+ * One `any` is in `db.call` of a page that lacks the type of the rules. With `unknown`, such a
  * page could use no result, and a typed database would be no `Database`.
  */
 const isUncheckedResult = ({ parent }: ts.Node, path: string): boolean =>
   path === 'src/api/rule-call-types.ts' && ts.isTypeAliasDeclaration(parent) && parent.name.text === 'Unchecked'
+
+/** The other is what a migration step gets: the types of a former version are gone. */
+const isFormerValue = ({ parent }: ts.Node, path: string): boolean =>
+  path === 'src/collections/migrations/define.ts' && ts.isTypeAliasDeclaration(parent) && parent.name.text === 'Former'
 
 export function bannedConstructs(tree: Tree): Violation[] {
   return inCode(
     tree,
     () => true,
     (node, report, { path }) => {
-      if (node.kind === ts.SyntaxKind.AnyKeyword && isTypeScript(path) && !isUncheckedResult(node, path))
+      const isAny = node.kind === ts.SyntaxKind.AnyKeyword && isTypeScript(path)
+      if (isAny && !isUncheckedResult(node, path) && !isFormerValue(node, path))
         report(node, 'any: decode `unknown` once')
       if (ts.isEnumDeclaration(node)) report(node, 'enum: use `as const`')
       if (

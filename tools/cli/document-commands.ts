@@ -56,14 +56,14 @@ export async function chosenIn(
   const isNew =
     keyOfNew !== undefined && options.rules === undefined && !catalog.collections.some(one => one.name === name)
   const declared = isNew ? { [name]: { schema: anything, key: keyOfNew } } : ofRules
-  const { db } = withCollections(plain, catalog, declared)
+  const { db, opened } = withCollections(plain, catalog, declared)
   const space = dataOf(db, options)
   const names = Object.keys(space.collections)
   if (!names.includes(name)) {
     const others = names.length === 0 ? 'there are none' : `there are: ${names.join(', ')}`
     throw new CommandExit(exitStatus.notFound, `no such collection: ${name}; ${others}`)
   }
-  const { key, version = 1 } = catalog.collections.find(one => one.name === name) ?? declared[name]!
+  const { key, version } = [...catalog.collections, ...opened].find(one => one.name === name)!
   const within = (state: { readonly collections: object }): Documents =>
     (state.collections as Readonly<Record<string, Documents>>)[name]!
   return { db, space, key, version, within, documents: within(space), schema, isChecked: schema !== undefined }

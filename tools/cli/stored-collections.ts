@@ -49,9 +49,14 @@ export async function catalogOf(space: KeySpace, options: ReadOptions): Promise<
  * needs no closing of its own.
  * @throws VERSION_MISMATCH
  */
-export function withCollections(plain: KeySpace, catalog: Catalog, declared: CollectionDefinitions): WithCollections {
+export function withCollections(
+  plain: KeySpace,
+  catalog: Catalog,
+  declared: CollectionDefinitions,
+): WithCollections & { readonly opened: readonly Definition[] } {
+  const ofRules = definitionsOf(declared)
   for (const { name, version } of catalog.collections) {
-    const known = Object.hasOwn(declared, name) ? (declared[name]!.version ?? 1) : version
+    const known = ofRules.find(one => one.name === name)?.version ?? version
     // A look at the data would migrate them, and lock out the app that runs.
     if (known !== version && (known < version || known !== serverVersionOf(plain, name))) {
       const message = `"${name}" has version ${version}, and the rules have version ${known}; give the rules that the app runs`
@@ -59,7 +64,6 @@ export function withCollections(plain: KeySpace, catalog: Catalog, declared: Col
     }
   }
   const others = catalog.collections.filter(({ name }) => !Object.hasOwn(declared, name))
-  const ofRules = definitionsOf(declared)
   const checked = ofRules.map(definition => {
     const { name } = definition
     const stored = collectionIn(catalog, name)
@@ -81,7 +85,7 @@ export function withCollections(plain: KeySpace, catalog: Catalog, declared: Col
   const collections = layerOf(definitions, () => {}, true)
   // An import is checked against the app's own definitions, never against those from the catalog.
   const db = createDatabase(database, undefined, { ...layers, collections, declared: layers.declared ?? ofRules })
-  return { db, unchecked: others.map(one => one.name) }
+  return { db, opened: definitions, unchecked: others.map(one => one.name) }
 }
 
 /** Of the schema in the running server. A room keeps an older one until it is next used. */

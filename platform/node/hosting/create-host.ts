@@ -6,6 +6,7 @@ import { inspect } from 'node:util'
 import type { CollectionDefinitions, Database, NoNames } from '../../../src/api/types.ts'
 import { CommitBudget } from '../../../src/base/commit-budget.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
+import { migrateWarnings } from '../../../src/collections/migrations/declared.ts'
 import { assertKeepMutators } from '../../../src/collections/migrations/kept-mutators.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { optionsOf } from '../../../src/core-ports/option-names.ts'
@@ -193,7 +194,8 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const keys = hostKeysOf(given.key)
   const rules = checkedRules(given.rules ?? { version: 1 })
   // Otherwise each room would fail when it opens.
-  if (rules.collections !== undefined) assertKeepMutators(definitionsOf(rules.collections, true), rules.calls)
+  const definitions = definitionsOf(rules.collections ?? {}, true)
+  assertKeepMutators(definitions, rules.calls)
   const limits = { memoryBytes: cacheBytesOf(), ...checkedLimits(given.limits, hostLimitsDefault, 'limits') }
   const roomLimits = checkedLimits(given.roomLimits, roomLimitsDefault, 'roomLimits')
   const addresses = cellAddresses(given.cell)
@@ -209,6 +211,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const fewFiles = openFilesWarning({ ...hostLimitsDefault, ...limits })
   if (fewFiles !== undefined) report(fewFiles, undefined)
 
+  for (const message of migrateWarnings(definitions)) console.warn(`harmonydb host: ${message}`)
   for (const { message, isLikelyMistake } of memberWarnings(rules)) {
     // Apps raise alarms in `onError`, and permissive rules may be intentional.
     if (isLikelyMistake) report(new Error(message), undefined)

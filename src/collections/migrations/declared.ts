@@ -1,23 +1,152 @@
-/** Checks the option `migrations`. */
+/** Checks the option `migrations`, and the options that it has to agree with. */
+import type { CollectionDefinition } from '../../api/collection-types.ts'
 import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
+import { fieldOf, isRecord } from '../format/values.ts'
+import type { NamedSchema } from '../schema/validation.ts'
 import type { GivenStep } from './define.ts'
-import type { Convert, Derive, FieldStep, Migration } from './steps.ts'
+import { textOf } from './run-steps.ts'
+import { type FieldStep, type Migration, type StepPath, stepsAfter, stepsStartAt, type Versions } from './steps.ts'
+import { finalPathOf, lackIn, targetsOf } from './targets.ts'
+
+interface Declared extends NamedSchema, Versions {
+  readonly key: string
+  readonly migrate: { readonly length: number } | undefined
+}
+
+/** The version of a collection whose options have passed `definitionsOf`. */
+export const versionIn = ({ version, migrations = {} }: Pick<CollectionDefinition, 'version' | 'migrations'>): number =>
+  version ?? Math.max(1, ...Object.keys(migrations).map(Number))
 
 /** @throws VALIDATION, naming the wrong part. */
 export function migrationsOf(given: unknown, at: string): readonly Migration[] {
-  return Object.entries(record(given as object | undefined, at)).map(([name, steps]) => {
-    if (!isArray(steps)) throw invalid(`${at}.${name} must be a list of steps, not ${shown(steps)}`)
-    const kept = (steps as GivenStep[]).filter(one => one.kind === 'keepMutators')
+  const versions = record(given as object | undefined, at)
+  if (!isRecord(versions)) throw invalid(`${at} must be a plain object, such as { 2: [dropField('old')] }`)
+  // The language lists whole numbers in ascending order.
+  const names = Object.keys(versions)
+  const wrong = names.find(name => !/^[1-9]\d*$/.test(name) || name === '1')
+  if (wrong !== undefined)
+    throw invalid(`${at} has the key ${shown(wrong)}; write the version that the steps lead to, a whole number from 2`)
+  return names.map((name, i) => {
+    const [version, steps] = [Number(names[0]) + i, versions[name]]
+    if (Number(name) !== version) throw invalid(`${at} lacks version ${version}; add its steps, or ${version}: []`)
+    if (!isArray(steps))
+      throw invalid(`${at}.${name} must be a list of steps, not ${shown(steps)}; write ${name}: [ … ]`)
+    const all = Array.from(steps, (step, n) => givenStep(step, `${at}.${name}[${n}]`))
+    const kept = all.filter(one => one.kind === 'keepMutators')
     return {
-      version: Number(name),
-      steps: (steps as GivenStep[]).filter(one => one.kind !== 'keepMutators').map(stepOf),
+      version,
+      steps: all.flatMap((one, n) => (one.kind === 'keepMutators' ? [] : stepOf(one, `${at}.${name}[${n}]`))),
       keptMutators: kept.length === 0 ? undefined : new Set(kept.flatMap(({ names }) => names)),
     }
   })
 }
 
-function stepOf(given: Exclude<GivenStep, { kind: 'keepMutators' }>): FieldStep {
-  if (given.kind === 'deriveFields') return given as Derive
-  const path = given.path.split('.')
-  return given.kind === 'convertField' ? ({ ...given, path } as Convert) : { ...given, path }
+const kinds: readonly unknown[] = ['renameField', 'dropField', 'convertField', 'deriveFields', 'keepMutators']
+
+function givenStep(given: unknown, at: string): GivenStep {
+  if (!kinds.includes(fieldOf(given, 'kind')))
+    throw invalid(`${at} must be a step, not ${shown(given)}; call one of ${kinds.join(', ')}`)
+  const step = given as GivenStep
+  if (step.kind === 'keepMutators' && !step.names.every(name => typeof name === 'string'))
+    throw invalid(`${at}: keepMutators takes each name as an argument, such as keepMutators('add', 'toggle')`)
+  return step
 }
+
+function stepOf(given: Exclude<GivenStep, { kind: 'keepMutators' }>, place: string): FieldStep {
+  const { kind } = given
+  const at = `${place}: ${kind}`
+  if (kind === 'deriveFields') {
+    const [inputs, outputs] = [namesOf(given.inputs, at, 'inputs'), namesOf(given.outputs, at, 'outputs')]
+    if (outputs.length === 0) throw invalid(`${at} has no outputs; list the fields that its function returns`)
+    return { kind, inputs, outputs, derive: functionOf(given.derive, at) }
+  }
+  const path = pathOf(given.path, at)
+  if (kind === 'convertField') return { kind, path, convert: functionOf(given.convert, at) }
+  if (path.at(-1) === '*')
+    throw invalid(
+      `${at} needs the name of a field at the end of ${shown(given.path)}; for all elements, use convertField`,
+    )
+  if (kind === 'dropField') return { kind, path }
+  const { to } = given
+  if (!isName(to) || to.includes('.'))
+    throw invalid(
+      `${at} takes only the new last name, not ${shown(to)}; write renameField('address.zip', 'code'), or move a field to another object with deriveFields`,
+    )
+  if (to === path.at(-1)) throw invalid(`${at} gives ${shown(given.path)} the name that it has; remove this step`)
+  return { kind, path, to }
+}
+
+const isName = (name: unknown): name is string => typeof name === 'string' && !['', '*', '__proto__'].includes(name)
+
+function pathOf(given: unknown, at: string): StepPath {
+  const path = typeof given === 'string' ? given.split('.') : ['']
+  if (path.every(name => name === '*' || isName(name)) && !/\[\*?\]|\[\d+\]/.test(given as string)) return path
+  throw invalid(`${at} cannot take the path ${shown(given)}; write names between dots, such as 'items.*.seen'`)
+}
+
+function namesOf(given: unknown, at: string, what: string): readonly string[] {
+  if (isArray(given) && [...given].every(isName)) return [...new Set(given as readonly string[])]
+  throw invalid(`${at} takes its ${what} as a list of top-level names, such as ['first', 'last']`)
+}
+
+function functionOf(given: unknown, at: string): (value: unknown) => unknown {
+  if (typeof given !== 'function') throw invalid(`${at} needs a function as its last argument, not ${shown(given)}`)
+  if (Object.prototype.toString.call(given) !== '[object Function]')
+    throw invalid(`${at} needs a synchronous function; remove async, and return the result`)
+  return given as (value: unknown) => unknown
+}
+
+/** @throws VALIDATION if the steps do not lead from the first version to this schema. */
+export function assertStepsFit(definition: Declared, at: string): void {
+  const { version, migrations, migrate } = definition
+  const highest = migrations.at(-1)?.version
+  if (highest === undefined) return
+  if (version !== highest)
+    throw invalid(
+      `${at}.version is ${version}, and the highest version in migrations is ${highest}; remove version${version > highest ? `, and add ${highest + 1}: [] or its steps to migrations` : ''}`,
+    )
+  const start = stepsStartAt(definition)
+  if (start === 1 && migrate !== undefined)
+    throw invalid(
+      `${at}.migrate would never run, because migrations begins at version 2; remove migrate, or begin migrations after the version that migrate yields`,
+    )
+  if (start > 1 && migrate === undefined)
+    throw invalid(
+      `${at}.migrations lacks version ${start}; add its steps, or ${start}: [], or keep the migrate that yields version ${start}`,
+    )
+  const all = stepsAfter(definition, start)
+  for (const { version, steps } of migrations)
+    for (const step of steps) {
+      const fault = faultOf(definition, step, all.slice(all.indexOf(step) + 1))
+      if (fault !== undefined) throw invalid(`${at}.migrations.${version}: ${textOf(step)} ${fault}`)
+    }
+}
+
+function faultOf(definition: Declared, step: FieldStep, later: readonly FieldStep[]): string | undefined {
+  const { key } = definition
+  const targets = targetsOf(step)
+  const written = step.kind === 'deriveFields' ? targets : [step.path, ...targets]
+  if (written.some(path => path[0] === key || path.join() === '*'))
+    return `writes the key "${key}"; remove this step, and copy the documents to another collection if they need other ids`
+  const dotted =
+    step.kind === 'deriveFields' ? [...step.inputs, ...step.outputs].find(one => one.includes('.')) : undefined
+  if (dotted !== undefined && lackIn(definition, [dotted]) !== undefined)
+    return `takes only top-level names; write '${dotted.split('.')[0]}', or use convertField`
+  for (const target of targets) {
+    const path = finalPathOf(target, later)
+    const lack = path && lackIn(definition, path)
+    if (lack === undefined) continue
+    const text = path!.join('.')
+    return `leads to "${text}", which the schema lacks; ${lack}. If a later version has removed or renamed it, add dropField('${text}') or a renameField there`
+  }
+  return undefined
+}
+
+/** Such a function gets the documents of several versions, and cannot tell them apart. */
+export const migrateWarnings = (definitions: readonly Declared[]): string[] =>
+  definitions
+    .filter(one => one.migrate?.length === 1 && stepsStartAt(one) > 2)
+    .map(
+      one =>
+        `migrate of "${one.name}" takes one parameter, but gets documents of versions 1 to ${stepsStartAt(one) - 1}, so it may convert a value twice; write migrate(old, from), and declare further versions in migrations`,
+    )

@@ -17,6 +17,20 @@ const step = (given: GivenStep): MigrationStep => given as unknown as MigrationS
 // biome-ignore lint/suspicious/noExplicitAny: `unknown` would need a cast in each step.
 type Former = any
 
+/** The names in any variant of a type. An index signature and `any` have none. */
+type NamesIn<T> = T extends unknown ? (string extends keyof T ? never : keyof T & string) : never
+
+/** Assignability alone would accept an optional parameter, and a further field in the result. */
+type Derivation<Input extends string, Output extends string, Given, Result> = [
+  Exclude<NamesIn<Given>, Input>,
+  Exclude<NamesIn<Result>, Output>,
+] extends [never, never]
+  ? unknown
+  : {
+      readonly undeclaredInputs: Exclude<NamesIn<Given>, Input>
+      readonly undeclaredOutputs: Exclude<NamesIn<Result>, Output>
+    }
+
 /**
  * A migration step that gives a field another name in the same object.
  * @param path Dotted. `*` stands for each element of a list, or entry of a map.
@@ -71,11 +85,12 @@ export const convertField = (path: string, convert: (value: Former) => unknown):
 export const deriveFields = <
   const Input extends string,
   const Output extends string,
-  Result extends { readonly [F in Output]?: unknown },
+  Given = Record<Input, Former>,
+  Result extends object = object,
 >(
   inputs: readonly Input[],
   outputs: readonly Output[],
-  derive: (fields: Record<NoInfer<Input>, Former>) => Result & Record<Exclude<keyof Result, Output>, never>,
+  derive: ((fields: Given) => Result) & NoInfer<Derivation<Input, Output, Given, Result>>,
 ): MigrationStep => step({ kind: 'deriveFields', inputs, outputs, derive })
 
 /**

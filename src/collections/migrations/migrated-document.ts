@@ -10,8 +10,8 @@ import { copyOf } from '../format/values.ts'
 import { upgraded } from '../revision/revision.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { carriedOut, invalidDocument } from '../schema/validation.ts'
-import { afterSteps } from './run-steps.ts'
-import { stepsAfter, stepsStartAt } from './steps.ts'
+import { stepped } from './stepped-document.ts'
+import { stepsStartAt } from './steps.ts'
 
 /**
  * Decodes a document as the app knows it. Returns a promise only if it has to be migrated.
@@ -49,8 +49,11 @@ export async function migrated(fields: Fields, from: number, definition: Definit
   try {
     const start =
       migrate === undefined || from >= stepsStartAt(definition) ? fields : await migrate(copyOf(fields), from)
-    const given = afterSteps(stepsAfter(definition, from), start as Fields)
-    const document = await carriedOut(upgraded(definition, fields, given))
+    const document = await carriedOut(
+      definition.migrations.length === 0
+        ? upgraded(definition, fields, start)
+        : stepped(definition, from, fields, start),
+    )
     // The document keeps its key, so under another id no read would find it.
     if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document
     throw invalidDocument(name, [

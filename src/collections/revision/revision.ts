@@ -34,7 +34,9 @@ export const revised = (definition: Definition, { isPassed, ...sides }: Revision
   replacing(definition, sides, path => (isPassed(path) ? 'caller' : 'store'))
 
 /**
- * What a migration stores. It keeps no unknown fields: a new version is how an app drops them.
+ * What the schema makes of a migrated document. It keeps no unknown fields: `migrate` drops them
+ * that way, and steps put them back (K25).
+ * @param stored Has the values of `given` that are outputs of a schema already.
  * @throws VALIDATION
  */
 export function* upgraded(definition: Definition, stored: Fields, given: unknown): Steps<Fields> {

@@ -7,7 +7,7 @@ import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import type { EditedCollection } from '../../database/equal-results.ts'
 import type { RecentDocuments } from '../drafted/recent-documents.ts'
-import { migrationsOf } from '../migrations/declared.ts'
+import { assertStepsFit, migrationsOf } from '../migrations/declared.ts'
 import type { Versions } from '../migrations/steps.ts'
 import { type DeclaredTotal, totalsOf } from '../totals/declared.ts'
 import type { TextOptions } from '../words/loaded.ts'
@@ -46,6 +46,8 @@ export interface Definition extends Versions {
   readonly lacksCode?: boolean
   /** Tells the developer of a likely mistake. It drops a message that it has given before. */
   readonly warn?: ((message: string) => void) | undefined
+  /** Emits an `error` event for a mistake in the steps, once for each field. */
+  readonly report?: (field: string, message: () => string) => void
   /** Appended to the error for an index, a reference or a total that this definition lacks. */
   readonly advice?: string
 }
@@ -99,7 +101,7 @@ export function definitionsOf(given: CollectionDefinitions, builds = true): read
         (index): DeclaredIndex =>
           builds && index.on.length > 1 && !index.words ? { ...index, empties: 'kept' } : index,
       )
-    return {
+    const checked: Definition = {
       name,
       schema,
       key,
@@ -109,6 +111,8 @@ export function definitionsOf(given: CollectionDefinitions, builds = true): read
       indexes: [...declared, ...referring],
       declaredTotals: totalsOf(totals, `${at}.totals`),
     }
+    assertStepsFit(checked, at)
+    return checked
   })
 }
 

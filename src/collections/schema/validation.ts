@@ -11,9 +11,14 @@ import { misplaced, type Operator } from '../../core-ports/encoding/operator.ts'
 import { invalid, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, isRecord } from '../format/values.ts'
-import type { Definition } from './definitions.ts'
 
 const issuesShown = 3
+
+/** The part of a definition that validation needs. */
+export interface NamedSchema {
+  readonly name: string
+  readonly schema: StandardSchemaV1
+}
 
 export type Soon<T> = T | Promise<T>
 /** Yields promises, and is resumed with their results. */
@@ -41,7 +46,7 @@ function refuseOperator(operator: Operator): never {
 }
 
 /** The schema gets a copy, because a transform may change its argument. */
-const answerOf = ({ schema }: Definition, given: unknown): Soon<Answer> =>
+const answerOf = ({ schema }: NamedSchema, given: unknown): Soon<Answer> =>
   schema['~standard'].validate(copyOf(given, refuseOperator))
 
 type Answer = StandardSchemaV1.Result<unknown>
@@ -50,18 +55,18 @@ type Answer = StandardSchemaV1.Result<unknown>
  * Returns what the schema makes of an input. Fields may have the value `undefined`.
  * @throws VALIDATION, with `issues`, and what the schema throws.
  */
-export function* validated(definition: Definition, given: unknown): Steps<Fields> {
+export function* validated(definition: NamedSchema, given: unknown): Steps<Fields> {
   return outputIn(definition, yield* awaited(answerOf(definition, given)))
 }
 
 /** As `validated`. For many small documents, generators would cost as much as the schema. */
-export function validatedSoon(definition: Definition, given: unknown): Soon<Fields> {
+export function validatedSoon(definition: NamedSchema, given: unknown): Soon<Fields> {
   const answer = answerOf(definition, given)
   if (typeof fieldThen(answer) !== 'function') return outputIn(definition, answer as Answer)
   return Promise.resolve(answer).then(result => outputIn(definition, result))
 }
 
-function outputIn(definition: Definition, result: Answer): Fields {
+function outputIn(definition: NamedSchema, result: Answer): Fields {
   if (result.issues !== undefined) throw invalidDocument(definition.name, Array.from(result.issues, issueOf))
   if (isRecord(result.value)) return result.value
   const message = `a document must be a plain object, not ${shown(result.value)}`
@@ -75,7 +80,7 @@ export interface Probed {
 }
 
 /** Runs the schema to learn how it behaves. Errors are ignored: no caller gave it this input. */
-export function* probed(definition: Definition, input: unknown): Steps<Probed> {
+export function* probed(definition: NamedSchema, input: unknown): Steps<Probed> {
   try {
     const result = yield* awaited(answerOf(definition, input))
     if (result.issues === undefined) return { made: isRecord(result.value) ? result.value : undefined, messages: [] }

@@ -69,7 +69,7 @@ const passes = ({ filter }: QueryPlan, match: Match): boolean => !filter || Bool
 
 function unmigrated(kind: QueryWrite['kind'], failure: HarmonyError): HarmonyError {
   if (kind === 'updateMany') return failure
-  const message = `${failure.message}. deleteMany cannot judge it by its former fields; mend migrate, or first delete it by its id`
+  const message = `${failure.message}. deleteMany cannot judge it by its former fields; mend the migration, or first delete it by its id`
   return new HarmonyError(failure.code, message, { issues: failure.issues, cause: failure.cause })
 }
 

@@ -1,0 +1,73 @@
+/** Follows a field through the steps, and looks for it in the final schema. */
+import { nearestName } from '../../core-ports/option-names.ts'
+import { fieldOf } from '../format/values.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { type Shape, type Side, shapesOf } from '../schema/field-types.ts'
+import type { NamedSchema } from '../schema/validation.ts'
+import type { FieldStep, StepPath } from './steps.ts'
+
+/** The fields that have a value of this step afterwards. */
+export function targetsOf(step: FieldStep): readonly StepPath[] {
+  if (step.kind === 'deriveFields') return step.outputs.map(name => [name])
+  if (step.kind === 'renameField') return [[...step.path.slice(0, -1), step.to]]
+  return step.kind === 'convertField' ? [step.path] : []
+}
+
+/** Undefined if the steps drop the field, or if only their functions know what becomes of it. */
+export function finalPathOf(field: StepPath, steps: readonly FieldStep[]): StepPath | undefined {
+  let path = field
+  for (const step of steps) {
+    if (step.kind === 'deriveFields') {
+      if (step.outputs.some(name => name === path[0] || path[0] === '*')) return undefined
+      continue
+    }
+    const { length } = step.path
+    if (length > path.length || !step.path.every((name, i) => [name, '*'].includes(path[i]!) || name === '*')) continue
+    const isPartial = step.path.some((name, i) => name !== '*' && path[i] === '*')
+    // A conversion of the field itself is a target of its own.
+    if (step.kind !== 'renameField' || isPartial) return undefined
+    path = path.map((name, i) => (i === length - 1 ? step.to : name))
+  }
+  return path
+}
+
+/**
+ * Says what to write instead, if no document of this schema can have the path. Undefined on any
+ * doubt. Steps work on stored documents, so a field that only the output has counts, too.
+ */
+export const lackIn = ({ schema }: NamedSchema, path: StepPath): string | undefined =>
+  lackOn('output', schema, path) && lackOn('input', schema, path)
+
+function lackOn(side: Side, schema: NamedSchema['schema'], path: StepPath): string | undefined {
+  const { vendor } = schema['~standard']
+  let shapes = side === 'input' ? fieldsOf({ schema }).root : shapesOf(vendor, side, schema)
+  for (const [i, name] of path.entries()) {
+    if (shapes.some(one => isOpen(one, name))) return undefined
+    const parts = shapes.flatMap(one => partsOf(one, name))
+    if (parts.length === 0) return adviceFor(shapes, path, i)
+    shapes = parts.flatMap(part => shapesOf(vendor, side, part))
+  }
+  return undefined
+}
+
+const isOpen = ({ type, others, rest, pattern, fields }: Shape, name: string): boolean =>
+  type === 'any' ||
+  type === 'transform' ||
+  (others === 'takes' && (rest === undefined || pattern !== undefined) && fieldOf(fields, name) === undefined) ||
+  (type === 'list' && rest === undefined && name === '*')
+
+function partsOf({ type, fields = {}, rest }: Shape, name: string): unknown[] {
+  const parts = name === '*' ? [rest, ...Object.values(fields)] : type === 'list' ? [] : [fieldOf(fields, name) ?? rest]
+  return parts.filter(part => part !== undefined)
+}
+
+function adviceFor(shapes: readonly Shape[], path: StepPath, at: number): string {
+  const outer = path.slice(0, at).join('.')
+  const names = shapes.flatMap(({ type, fields }) => (type === 'object' ? Object.keys(fields ?? {}) : []))
+  const near = nearestName(path[at]!, names)
+  if (near !== undefined) return `write "${near}" for "${path[at]}"`
+  if (shapes.some(({ type }) => type === 'list')) return `write "${outer}.*" for the elements of that list`
+  return names.length === 0
+    ? `"${outer}" has no fields`
+    : `write one of ${[...new Set(names)].join(', ')} for "${path[at]}"`
+}

@@ -1,0 +1,154 @@
+/** What opening a database refuses in `migrations`, and the correct programs next to that. */
+import { type } from 'arktype'
+import * as v from 'valibot'
+import { describe, expect, it } from 'vitest'
+import { z } from 'zod'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import {
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from '../../../src/collections/migrations/define.ts'
+
+const same = (value: unknown) => value
+const none = () => ({})
+const [id, item] = [z.string(), z.object({ count: z.number() })]
+const schemas = {
+  zod: z.object({
+    id,
+    name: id.optional(),
+    items: z.array(item),
+    map: z.record(id, item),
+    or: z.union([id, item, z.array(item)]),
+    any: z.any(),
+  }),
+  valibot: v.object({
+    id: v.string(),
+    name: v.optional(v.string()),
+    items: v.array(v.object({ count: v.number() })),
+    map: v.record(v.string(), v.object({ count: v.number() })),
+    or: v.union([v.string(), v.object({ count: v.number() }), v.array(v.object({ count: v.number() }))]),
+    any: v.any(),
+  }),
+  ArkType: type({
+    id: 'string',
+    'name?': 'string',
+    items: type({ count: 'number' }).array(),
+    map: { '[string]': { count: 'number' } },
+    or: type({ count: 'number' })
+      .or('string')
+      .or(type({ count: 'number' }).array()),
+    any: 'unknown',
+  }),
+}
+
+function open(options: object, warnings: string[] = []) {
+  const rows = { schema: schemas.zod, key: 'id', ...options }
+  return collectionLayer({ rows }, undefined, true, message => warnings.push(message)).declared[0]!
+}
+const refusal = (part: string) =>
+  expect.objectContaining({ code: 'VALIDATION', message: expect.stringContaining(part) })
+
+it.each([
+  [{ migrations: [[]] }, 'must be an object'],
+  [{ migrations: new Map() }, 'must be a plain object'],
+  ...['0', '1', '-2', '2.5', '02', 'v2'].map(key => [{ migrations: { [key]: [] } }, `has the key "${key}"`]),
+  [{ migrations: { 2: [], 4: [] } }, 'lacks version 3; add its steps, or 3: []'],
+  [{ migrations: { 3: [] } }, 'lacks version 2; add its steps, or 2: [], or keep the migrate'],
+  [{ migrations: { 2: [] }, migrate: same }, 'migrate would never run'],
+  [{ migrations: { 2: [] }, version: 3 }, 'remove version, and add 3: []'],
+  [{ migrations: { 2: [], 3: [] }, version: 2 }, 'the highest version in migrations is 3'],
+  [{ migrations: { 2: dropField('a') } }, 'must be a list of steps'],
+] as [object, string][])('the versions are checked: %#', (options, message) => {
+  expect(() => open(options)).toThrow(refusal(message))
+})
+
+it.each([
+  ...[same, undefined, null, 'name', [dropField('a')], {}].map(step => [step, 'migrations.2[0] must be a step']),
+  ...['', 'a..b', '.a', 'a.', '__proto__', 'a.__proto__.b', 'items[].a', 1].map(path => [
+    dropField(path as string),
+    'cannot take the path',
+  ]),
+  [dropField('items.*'), 'needs the name of a field'],
+  [renameField('items.*', 'a'), 'needs the name of a field'],
+  ...['a.b', '', '*', '__proto__', undefined].map(to => [
+    renameField('a', to as string),
+    'takes only the new last name',
+  ]),
+  [renameField('name', 'name'), 'the name that it has'],
+  ...[
+    renameField('id', 'name'),
+    renameField('a', 'id'),
+    dropField('id'),
+    convertField('id', same),
+    convertField('*', same),
+    deriveFields(['id'], ['id'], none),
+  ].map(step => [step, 'writes the key "id"']),
+  [convertField('name', undefined as never), 'needs a function'],
+  [convertField('name', async () => 1), 'needs a synchronous function'],
+  [deriveFields([], ['name'], (async () => ({})) as never), 'needs a synchronous function'],
+  [deriveFields('a' as never, ['name'], none), 'takes its inputs as a list'],
+  [deriveFields(['a'], [], none), 'has no outputs'],
+  [deriveFields(['map.a'], ['name'], none), "takes only top-level names; write 'map'"],
+  [keepMutators(['a'] as never), 'takes each name as an argument'],
+] as [unknown, string][])('a step is checked: %#', (step, message) => {
+  expect(() => open({ migrations: { 2: [step] } })).toThrow(refusal(message))
+})
+
+describe.each(Object.entries(schemas))('the targets in a schema of %s', (_, schema) => {
+  it.each([
+    [[renameField('title', 'nmae')], 'write "name" for "nmae"'],
+    [[convertField('items.*.cuont', same)], 'write "count" for "cuont"'],
+    [[convertField('items.count', same)], 'write "items.*" for the elements'],
+    [[renameField('itmes.*.qty', 'count')], 'write "items" for "itmes"'],
+    [[convertField('map.*.weight', same)], 'write one of count for "weight"'],
+    [[convertField('name.first', same)], '"name" has no fields'],
+    [[deriveFields([], ['author'], none)], "add dropField('author')"],
+    [[renameField('a', 'name'), renameField('name', 'label')], 'leads to "label"'],
+  ])('must exist: %#', (steps, message) => {
+    expect(() => open({ schema, migrations: { 2: steps } })).toThrow(refusal(message))
+  })
+
+  it.each([
+    [renameField('a', 'b'), renameField('b', 'name')],
+    [renameField('a', 'b'), dropField('b')],
+    [renameField('list.*.qty', 'count'), renameField('list', 'items')],
+    [convertField('list.*.qty', same), dropField('list')],
+    [convertField('map.one.qty', same), renameField('map.*.qty', 'count')],
+    [convertField('items.*.qty', same), convertField('items.*', same)],
+    [convertField('name.first', same), deriveFields(['name'], ['name'], none)],
+    [convertField('or.count', same), convertField('or.*.count', same)],
+    [convertField('any.a.*.b', same), deriveFields(['id'], ['name'], none)],
+    [dropField('name'), dropField('never.there')],
+  ])('are followed through later steps: %#', (first, second) => {
+    expect(open({ schema, migrations: { 2: [first], 3: [second] } }).version).toBe(3)
+  })
+})
+
+it.each([
+  z.looseObject({ id }),
+  z.object({ id }).transform(one => ({ ...one, extra: 1 })),
+  z.preprocess(same, z.object({ id })),
+  z.union([z.object({ id }), z.object({ id, extra: id })]),
+  z.object({ id }).and(z.object({ extra: id })),
+  v.objectWithRest({ id: v.string() }, v.string()),
+  type({ id: 'string', '[string]': 'string' }),
+  { '~standard': { version: 1, vendor: 'own', validate: (value: unknown) => ({ value }) } },
+])('a schema that may have the target is not refused: %#', schema => {
+  expect(open({ schema, migrations: { 2: [renameField('a', 'extra')] } }).version).toBe(2)
+})
+
+it.each([
+  [{ version: 3, migrate: same }, 1],
+  [{ migrations: { 4: [] }, migrate: same }, 1],
+  [{ version: 2, migrate: same }, 0],
+  [{ migrations: { 3: [], 4: [] }, migrate: same }, 0],
+  [{ version: 3, migrate: (old: unknown, _from: number) => old }, 0],
+  [{ version: 3, migrations: {} }, 0],
+])('a migrate that cannot tell its versions apart gets a warning: %#', (options, count) => {
+  const warnings: string[] = []
+  open(options, warnings)
+  expect(warnings).toEqual(Array(count).fill(expect.stringContaining('write migrate(old, from)')))
+})
