@@ -42,6 +42,7 @@ export interface DraftedArgument {
   readonly orInsert?: object
   readonly names?: object
   readonly input?: object
+  readonly parsing?: object
   readonly creators?: readonly string[]
   readonly claim?: object
 }
@@ -52,8 +53,8 @@ export type Fields = Readonly<Record<string, unknown>>
 export interface DraftTarget {
   /** Equal for the drafts of one document and version. */
   readonly document: string
-  /** True if this code has a newer schema version than the draft. */
-  readonly isOld: boolean
+  /** True if this code has a newer schema version than the draft, and would use its base. */
+  readonly needsBase: boolean
   /** Undefined if the document is absent, or has been migrated. */
   read(entriesOf: (keys: readonly Uint8Array[]) => PackedEntries | Promise<PackedEntries>): Promise<Fields | undefined>
   /** Hands over the document as the page had last seen it when this target was made. */

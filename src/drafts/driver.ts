@@ -43,7 +43,7 @@ import { NewSerials } from './outbox/new-serials.ts'
 import { hiddenName, type NewDraft, type OpeningLock, type Outbox, type StoredDraft } from './outbox/outbox.ts'
 import { holdsUpDeletion } from './preview/freed-space.ts'
 import type { PreviewHost } from './preview/preview.ts'
-import { Bases, isOld } from './record/bases.ts'
+import { Bases, needsBase } from './record/bases.ts'
 import { Creators } from './record/creators.ts'
 import { DeviceDocuments } from './record/device-documents.ts'
 import { ShownIds } from './record/shown-ids.ts'
@@ -160,7 +160,7 @@ export class DraftDriver implements SentDrafts {
       onPreview: call => this.creators.onPreview(call),
       authorCheckOf: call => this.authorCheckOf(call),
       awaitsBase: call => this.bases.isAwaited(call),
-      argumentOf: call => (isOld(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
+      argumentOf: call => (needsBase(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults,
       onForeseen: onChange,
       // Transactions use nothing else of a core.
@@ -417,7 +417,7 @@ export class DraftDriver implements SentDrafts {
 
   async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {
     const call = this.state.drafts.get(id)
-    if (call === undefined || (receiver === 'here' && !isOld(call))) return decodeArgument(args)
+    if (call === undefined || (receiver === 'here' && !needsBase(call))) return decodeArgument(args)
     await this.bases.complete(call, this.options.outbox)
     return receiver === 'here' ? this.bases.withBase(call) : this.bases.forHost(call)
   }

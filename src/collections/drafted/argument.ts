@@ -10,8 +10,9 @@
  * `isBlind` says that the page had not seen the document, `variants` is from `names.ts`,
  * `previewed` from `previewedIn`, `left` from `leftBy`, `defaulted` from `defaultedIn`, `filled`
  * from `fillingsOf`, and `refused` from `refusalsOf`. An update has `input` with the fields that
- * `change` has as output. `drafts/record/creators.ts` may add `creators`. A delete has `names` only
- * to say `isBlind`. For operators, see D28, and for an upsert, D37.
+ * `change` has as output, and `parsing` from `parsingOf`. `drafts/record/creators.ts` may add
+ * `creators`. A delete has `names` only to say `isBlind`. For operators, see D28, and for an
+ * upsert, D37.
  */
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
@@ -38,6 +39,7 @@ import { assertFields } from '../write/upsert.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
 import { orInsertOf } from './or-insert.ts'
 import { fillingsOf, outputOf } from './output.ts'
+import { parsingOf } from './parsing.ts'
 import { previewedIn } from './previewed.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 import { refusalsOf } from './refusals.ts'
@@ -80,7 +82,8 @@ export function draftedArgument(
   assertNoRow(definition, second)
   const taken = takenChange(definition, second)
   const given = withParsedKeys(definition, taken, () => seen(first))
-  const output = outputOf(definition, first, given, () => seen(first))
+  const agreed = new Map<string, unknown>()
+  const output = outputOf(definition, first, given, () => seen(first), agreed)
   const change = { ...given, ...output }
   const previewed = previewedIn(
     change,
@@ -102,7 +105,9 @@ export function draftedArgument(
     ...(refused.length > 0 && { refused }),
   }
   warnOfStripped(definition, withoutOperators(given))
-  const argument = packOperators({ version, id: first, change, names, ...inserted })
+  // Release 0.6 compares `names` with its own, so this note is beside them.
+  const parsing = parsingOf(definition, change, agreed)
+  const argument = packOperators({ version, id: first, change, names, ...(parsing && { parsing }), ...inserted })
   const inputs = Object.keys(withoutOperators(output)).map(field => [field, given[field]])
   const input = Object.fromEntries(inputs)
   const bytes = inputs.length === 0 ? undefined : encoded(input)

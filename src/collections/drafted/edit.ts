@@ -20,6 +20,7 @@ import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
+import { carriedEdit, isCarried, usesBase } from './carried-edit.ts'
 import { loadOverMigrate } from './loaded.ts'
 import { namesFor, namesOfDraft, tagsAgainst, withoutLeft } from './names.ts'
 import { eitherOf } from './or-insert.ts'
@@ -29,6 +30,7 @@ import { assertNotRefused } from './refusals.ts'
 
 /**
  * @param packed From an outbox, or from a guest.
+ * @param carried For an update that steps have carried to this version.
  * @throws VALIDATION, INVALID_KEY, and VERSION_MISMATCH for a draft of a newer schema.
  */
 export function draftedEdit(
@@ -36,6 +38,7 @@ export function draftedEdit(
   write: DraftedWrite,
   packed: unknown,
   defaults?: DefaultsIn,
+  carried?: Run,
 ): Soon<Edit> {
   const { name, version } = definition
   const argument = unpackOperators(packed)
@@ -62,8 +65,10 @@ export function draftedEdit(
     if (from === version) return insertedOf(definition, fields)
     return migrated(fields, from, definition).then(document => insertedOf(definition, document))
   }
+  if (isCarried(definition, from))
+    return carriedEdit(definition, write, update, (quiet, one, run) => draftedEdit(quiet, 'update', one, defaults, run))
   const editOf = (given: Fields, run?: Run, ofRun = defaults): Edit =>
-    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, ofRun, run)
+    write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, ofRun, { ...run, ...carried })
   const edit = editOf(fields)
   const over = (plain: Edit, decide: (current: Fields, stored?: StoredBytes) => Soon<Fields>): Edit => ({
     ...plain,
@@ -108,8 +113,11 @@ export function draftedEdit(
 }
 
 /** Whether the edit would use the base of this draft. */
-export const needsBase = ({ version }: Definition, argument: unknown): boolean =>
-  fieldOf(unpackOperators(argument), 'version') !== version
+export function needsBase(definition: Definition, packed: unknown): boolean {
+  const argument = unpackOperators(packed)
+  const from = fieldOf(argument, 'version')
+  return isCarried(definition, from) ? usesBase(argument) : from !== definition.version
+}
 
 interface NamedDraft {
   readonly write: 'put' | 'update'

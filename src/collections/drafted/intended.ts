@@ -46,7 +46,11 @@ export function queryIntentOf(definition: Definition, { kind, query, change }: Q
 const deletionOf = (id: unknown): Step => ['delete', { id, names: { isBlind: true } }]
 
 function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): object {
-  const { input: _, ...argument } = draftedArgument(definition, 'update', [id, change], recent, () => undefined)
+  const {
+    input: _,
+    parsing: __,
+    ...argument
+  } = draftedArgument(definition, 'update', [id, change], recent, () => undefined)
   // The host declines an edit that needs a default, and the page then draws one for each document.
   return { ...argument, names: withoutFieldAt(argument.names as Fields, ['filled']) }
 }

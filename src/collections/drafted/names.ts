@@ -21,7 +21,7 @@ import type { Place } from '../schema/watched-fields.ts'
 const depthMax = 16
 
 type Tags = readonly (readonly [place: Place, values: readonly unknown[]])[]
-type Left = readonly [place: Place, tag: string, names: readonly string[], value: unknown]
+export type Left = readonly [place: Place, tag: string, names: readonly string[], value: unknown]
 /** The names of an object in the documents that have these tags. */
 export type Variant = readonly [place: Place, names: readonly string[], tags: Tags]
 
@@ -112,16 +112,27 @@ export function withoutLeft(definition: Definition, left: unknown, stored: Field
   }
 }
 
-/** The fields that this change sets to `undefined`, and that have a default in each variant. */
-export function defaultedIn(definition: Definition, change: Fields): string[] {
-  const tree = fieldsOf(definition)
-  const fills = ({ fields, defaulted }: Shape, name: string): boolean =>
+/** Whether a field has a default, for each variant that declares it and that the tags allow. */
+export function defaultsAt(definition: Definition, document: Fields, place: Place): boolean[] {
+  const [tree, name] = [fieldsOf(definition), place.at(-1)!]
+  const fills = ({ fields, defaulted }: Shape): boolean =>
     defaulted?.includes(name) ??
     (resultAtOnce(fields![name] as StandardSchemaV1, undefined) as Fields | undefined)?.['value'] !== undefined
+  const variants = place
+    .slice(0, -1)
+    .reduce(
+      (shapes, step, i) => tree.fitting(tree.inside(shapes, step), valueAt(document, place.slice(0, i + 1))),
+      tree.fitting(tree.root, document),
+    )
+  return variants.filter(({ fields = {} }) => Object.hasOwn(fields, name)).map(fills)
+}
+
+/** The fields that this change sets to `undefined`, and that have a default in each variant. */
+export function defaultedIn(definition: Definition, change: Fields): string[] {
   return Object.keys(change).filter(name => {
     if (change[name] !== undefined) return false
-    const variants = tree.fitting(tree.root, change).filter(({ fields = {} }) => Object.hasOwn(fields, name))
-    return variants.length > 0 && variants.every(one => fills(one, name))
+    const variants = defaultsAt(definition, change, [name])
+    return variants.length > 0 && !variants.includes(false)
   })
 }
 

@@ -21,8 +21,15 @@ import type { Place } from '../schema/watched-fields.ts'
 /**
  * Returns the fields whose output differs from their input.
  * @param seen The document as the page has it. It may be outdated, and few schemas need it.
+ * @param agreed Gets the output of each value on which all variants agree, for `parsingOf`.
  */
-export function outputOf(definition: Definition, id: unknown, change: Fields, seen: () => Fields | undefined): Fields {
+export function outputOf(
+  definition: Definition,
+  id: unknown,
+  change: Fields,
+  seen: () => Fields | undefined,
+  agreed?: Map<string, unknown>,
+): Fields {
   const known = merged({}, change)
   const whole = () => ({ ...merged(seen(), change), [definition.key]: id })
   const differing = new Set<string>()
@@ -34,7 +41,8 @@ export function outputOf(definition: Definition, id: unknown, change: Fields, se
     const taken = new ValueSet([])
     const inputs = isOperator(value) ? (value.operand as unknown[]).filter(one => taken.add(one)) : [value]
     const parsers = parsersAt(definition, place, part, known, whole)
-    const made = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()))
+    const onAgreed = ([one]: readonly unknown[]) => agreed?.set(JSON.stringify(place), one)
+    const made = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()), onAgreed)
     if (isSame(made, inputs)) return value
     const fallbacks = carriedOut(fallbacksAt(definition, place, part, inputs, known, whole))
     if (fallbacks instanceof Promise) return value
@@ -119,12 +127,18 @@ export function withFillings(
 }
 
 /** @param likely The parsers for the variant that the page has seen. */
-function fixed(inputs: readonly unknown[], parsers: readonly Parser[], likely: () => Parser[]): readonly unknown[] {
+function fixed(
+  inputs: readonly unknown[],
+  parsers: readonly Parser[],
+  likely: () => Parser[],
+  onAgreed?: (outputs: readonly unknown[]) => void,
+): readonly unknown[] {
   const accepting = (all: readonly Parser[]) =>
     all.map(parse => ({ parse, made: atOnce(parse, inputs) })).filter(({ made }) => made[0] !== undefined)
   const [first, ...others] = accepting(parsers)
   if (first === undefined) return inputs
   const isAgreed = others.every(({ made }) => isSame(made, first.made))
+  if (isAgreed) onAgreed?.(first.made)
   const seen = isAgreed ? [] : accepting(likely())
   // Without the document, the variant that takes all of the input is the likeliest.
   const { parse, made } = seen.find(one => isSame(withStripped(one.made, inputs), one.made)) ?? seen[0] ?? first

@@ -16,6 +16,8 @@ import { placeOf } from '../schema/field-tree.ts'
 import { applied, withoutOperators } from '../schema/operators.ts'
 import { carriedOut, probed } from '../schema/validation.ts'
 import { insertOf, replacedOf, updateOf } from '../write/edits.ts'
+import { isCarried } from './carried-edit.ts'
+import { needsBase } from './edit.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
 
 /** Undefined if this code cannot run the draft. */
@@ -33,8 +35,10 @@ export function targetOf(
   if (typeof version !== 'number' || version > definition.version || !isRecord(fields)) return undefined
   const id = fieldOf(argument, 'id') ?? fields[key]
   const isOld = version < definition.version
+  // For steps, a base is the evidence that the author has run its schema. So only that records one.
+  const takesBase = !isCarried(definition, version)
   const inVersion = (stored: StoredBytes | undefined) => {
-    if (stored === undefined || schemaVersionOf(stored) > version) return undefined
+    if (stored === undefined || !takesBase || schemaVersionOf(stored) > version) return undefined
     if (schemaVersionOf(stored) === version) return storedFields(stored, name)
     // The page does not see what is read here.
     return isOld ? undefined : documentOf(stored, { ...definition, recent: undefined })
@@ -43,7 +47,7 @@ export function targetOf(
   let shown = recent.recall(name, id)
   return {
     document: `${version} ${documentName(name, id)}`,
-    isOld,
+    needsBase: needsBase(definition, packed),
     async read(entriesOf) {
       const catalog = onlyOf(await entriesOf([catalogKey]))
       const found = catalog && collectionIn(decodeCatalog(catalog.bytes, catalog.valueFrom, catalog.valueTo), name)
@@ -55,6 +59,7 @@ export function targetOf(
       return async () => inVersion(bytes && { bytes, valueFrom: 0, valueTo: bytes.length })
     },
     remember(document) {
+      if (!takesBase) return
       try {
         recent.remember(name, id, () => encodeDocument(document, { name, version }), 'draft')
       } catch {

@@ -31,6 +31,8 @@ export interface Run {
   withAuthors?(output: Fields, input: Fields): Fields
   /** For the `arrayRemove` at this place. */
   doubtOf?(place: Place): Doubt
+  /** Corrects the schema's output for values that an older schema has transformed already. */
+  once?(input: Fields, made: Fields): Steps<Fields>
 }
 
 /**
@@ -59,7 +61,7 @@ const dropped = "is not in the schema's output; check its name and its value, or
 
 const kindOf = ({ passed }: Named) => (isOperator(passed) ? passed.kind : undefined)
 
-interface Update extends Required<Omit<Run, 'defaults'>> {
+interface Update extends Required<Omit<Run, 'defaults' | 'once'>> {
   readonly definition: Definition
   readonly stored: Fields
   /** The stored document with the plain values of the change, and so with its new tags. */
@@ -98,6 +100,7 @@ export function* changedDocument(definition: Definition, stored: Fields, taken: 
   }
   const input = merged(stored, plain)
   if (parsed === undefined || defaults !== undefined) parsed = yield* validatedChange(definition, input, defaults)
+  if (run.once !== undefined) parsed = yield* run.once(input, parsed)
   const made = yield* withForeignValues(definition, { stored, given: input, made: parsed })
   assertNoPaths(definition, stored, change, made)
   const given = named.some(({ value }) => value === undefined) ? merged(stored, plain, 'with removed') : input

@@ -24,7 +24,14 @@ export function parseBuiltIn(name: string): { readonly collection: string; reado
 export const hasBase = (name: string): boolean => ['put', 'update'].includes(parseBuiltIn(name)?.write ?? '')
 
 /** `Draft.args`: the argument without what the call has recorded. */
-export const asPassed = ({ names: _, creators: __, claim: ___, input, ...passed }: DraftedArgument): DraftedArgument =>
+export const asPassed = ({
+  names: _,
+  creators: __,
+  claim: ___,
+  parsing: ____,
+  input,
+  ...passed
+}: DraftedArgument): DraftedArgument =>
   input === undefined ? passed : { ...passed, change: { ...passed.change, ...input } }
 
 /** A guest first sends this in place of a base. A host that needs it answers VERSION_MISMATCH. */

@@ -34,8 +34,8 @@ const unknown = (): undefined => undefined
 /** A base with an unread Blob cannot be stored, and reading the Blob may fail. */
 const hasUnreadBlob = (call: Call): boolean => gapsIn(call.bytes) !== undefined
 
-/** Whether this code has to migrate the draft. */
-export const isOld = (call: Call): boolean => call.edit?.isOld === true
+/** Whether this code has to migrate the draft, and would use its base for that. */
+export const needsBase = (call: Call): boolean => call.edit?.needsBase === true
 
 /** A *run* has the undecided drafts of one document and one schema version, in order. */
 type Run = readonly Call[]
@@ -131,7 +131,7 @@ export class Bases {
   expect(call: Call, outbox: Pick<Outbox, 'drafts'>): Promise<void> | undefined {
     if (!hasBase(call.mutator)) return undefined
     call.baseDueMs = this.core.clock.now() + storedMs
-    if (!isOld(call)) return undefined
+    if (!needsBase(call)) return undefined
     // In turns, so that one read of the outbox serves all drafts of a burst.
     this.completing = this.completing
       .then(() => (call.isDecided ? undefined : this.complete(call, outbox)))
@@ -141,7 +141,7 @@ export class Bases {
 
   /** Whether previews should wait for the draft's base, which another tab is about to store. */
   isAwaited(call: Call): boolean {
-    return call.baseDueMs !== undefined && isOld(call) && this.baseOf(call) === undefined
+    return call.baseDueMs !== undefined && needsBase(call) && this.baseOf(call) === undefined
   }
 
   /** Waits until `withBase` has all that the author of the draft stores. @throws As the outbox. */
