@@ -13,7 +13,7 @@ import { preloadOverMigrate } from './drafted/loaded.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
-import { migrateWarnings } from './migrations/declared.ts'
+import { migrationWarnings } from './migrations/declared.ts'
 import { assertKeepMutators, refusalOfMutator } from './migrations/kept-mutators.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
@@ -48,7 +48,7 @@ export function collectionLayer<C extends CollectionDefinitions>(
     warn: onWarning && warn,
     report: reporterTo(onEvent),
   }))
-  for (const message of migrateWarnings(definitions)) warn(message)
+  for (const message of migrationWarnings(definitions)) warn(message)
   return layerOf(definitions, onEvent, builds)
 }
 

@@ -12,6 +12,7 @@ import { documentCaseNames, documentEngineNames, endDocuments, reportDocuments }
 import { endEndurance, enduranceCaseNames, enduranceEngineNames, runEndurance } from './endurance.ts'
 import { endGuests, guestCaseNames, guestEngineNames, runGuests } from './guests.ts'
 import { endHost, hostCaseNames, hostEngineNames, reportHost } from './host.ts'
+import { migrationCaseNames, migrationEngineNames, reportMigration } from './migration.ts'
 import { queryCaseNames, reportQueries } from './queries.ts'
 import { endReplication, replicationEngineNames, runReplication } from './replication.ts'
 import { replicationCaseNames } from './replication-cases.ts'
@@ -195,6 +196,16 @@ const suites: Readonly<Record<string, Suite>> = {
     report: reportQueries,
     end() {},
   },
+  migration: {
+    caseNames: migrationCaseNames,
+    engineNames: migrationEngineNames,
+    records: 100_000,
+    seconds: 1,
+    rounds: 5,
+    modulePath: 'dist/node/index.js',
+    report: reportMigration,
+    end() {},
+  },
   endurance: {
     caseNames: enduranceCaseNames,
     engineNames: enduranceEngineNames,
@@ -232,6 +243,7 @@ const help = `npm run bench -- SUITE [options]
   sync              round trips until another device shows an edit, beside Yjs; waiting drafts
   traffic           kB on the line of a device: with a witness, a host or a peer, beside Yjs
   queries           searches and pages by anyOf, with 20,000 and with 200,000 documents
+  migration         100,000 documents get a new version: declared steps, and migrate
   endurance         three nodes of HarmonyDB: a follower returns after a long time, or never.
                     Fails if a guarantee is broken
   all               every run that docs/reference/benchmarks.md reports, with the results in a folder
@@ -369,6 +381,11 @@ traffic
 queries
   Cases: ${queryCaseNames.join(', ')}
     Each asks for 20 documents. Lines of --json have the median time instead of rates.
+
+migration
+  Engines: ${migrationEngineNames.join(', ')}
+  Cases: ${migrationCaseNames.join(', ')}
+    Each also has a line with its processor time. Lines of --json are those of app.
 
 endurance
   Cases: ${enduranceCaseNames.join(', ')}

@@ -206,3 +206,11 @@ describe('reports what it cannot measure', () => {
     expect(err).toContain(message)
   })
 })
+
+test('migration: steps and migrate give the same documents, in each case', async () => {
+  const { status, out, err } = await bench('migration', '--json', ...tiny, '--module', built.index)
+  expect(status, err).toBe(0)
+  expect(parsed(out).map(line => `${line.case} ${line.engine}`)).toEqual(
+    ['read', 'read-cpu', 'rewrite', 'rewrite-cpu'].flatMap(name => [`${name} harmonydb`, `${name} migrate`]),
+  )
+})

@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import type { CollectionDefinitions, Database, NoNames } from '../../../src/api/types.ts'
 import { CommitBudget } from '../../../src/base/commit-budget.ts'
 import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
-import { migrateWarnings } from '../../../src/collections/migrations/declared.ts'
+import { migrationWarnings } from '../../../src/collections/migrations/declared.ts'
 import { assertKeepMutators } from '../../../src/collections/migrations/kept-mutators.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { optionsOf } from '../../../src/core-ports/option-names.ts'
@@ -211,7 +211,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const fewFiles = openFilesWarning({ ...hostLimitsDefault, ...limits })
   if (fewFiles !== undefined) report(fewFiles, undefined)
 
-  for (const message of migrateWarnings(definitions)) console.warn(`harmonydb host: ${message}`)
+  for (const message of migrationWarnings(definitions)) console.warn(`harmonydb host: ${message}`)
   for (const { message, isLikelyMistake } of memberWarnings(rules)) {
     // Apps raise alarms in `onError`, and permissive rules may be intentional.
     if (isLikelyMistake) report(new Error(message), undefined)

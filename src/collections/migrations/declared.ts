@@ -6,7 +6,7 @@ import type { NamedSchema } from '../schema/validation.ts'
 import type { GivenStep } from './define.ts'
 import { textOf } from './run-steps.ts'
 import { type FieldStep, type Migration, type StepPath, stepsAfter, stepsStartAt, type Versions } from './steps.ts'
-import { finalPathOf, lackIn, targetsOf } from './targets.ts'
+import { finalPathOf, lackIn, nearPathIn, targetsOf } from './targets.ts'
 
 interface Declared extends NamedSchema, Versions {
   readonly key: string
@@ -142,11 +142,20 @@ function faultOf(definition: Declared, step: FieldStep, later: readonly FieldSte
   return undefined
 }
 
-/** Such a function gets the documents of several versions, and cannot tell them apart. */
-export const migrateWarnings = (definitions: readonly Declared[]): string[] =>
-  definitions
-    .filter(one => one.migrate?.length === 1 && stepsStartAt(one) > 2)
-    .map(
-      one =>
-        `migrate of "${one.name}" takes one parameter, but gets documents of versions 1 to ${stepsStartAt(one) - 1}, so it may convert a value twice; write migrate(old, from), and declare further versions in migrations`,
-    )
+/** Likely mistakes that a correct program may resemble. */
+export function* migrationWarnings(definitions: readonly Declared[]): Iterable<string> {
+  for (const definition of definitions) {
+    const { name, migrate } = definition
+    const start = stepsStartAt(definition)
+    if (migrate?.length === 1 && start > 2)
+      yield `migrate of "${name}" takes one parameter, but gets documents of versions 1 to ${start - 1}, so it may convert a value twice; write migrate(old, from), and declare further versions in migrations`
+    const steps = stepsAfter(definition, start)
+    for (const [i, step] of steps.entries())
+      for (const target of targetsOf(step)) {
+        const path = finalPathOf(target, steps.slice(i + 1))
+        const near = path && nearPathIn(definition, path)
+        if (near !== undefined)
+          yield `${textOf(step)} of "${name}" leads to "${path!.join('.')}", which the schema does not declare; did you mean "${near.join('.')}"?`
+      }
+  }
+}

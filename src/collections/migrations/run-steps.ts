@@ -6,25 +6,51 @@ import { HarmonyError, messageOf } from '../../base/errors.ts'
 import { isOperator, type Operator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { copyOf, fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
-import type { Convert, Derive, FieldStep, PathStep, Rename, StepPath } from './steps.ts'
+import { copyOf, fieldOf, isRecord, isSame } from '../format/values.ts'
+import type { Convert, Derive, FieldStep, PathStep, Rename } from './steps.ts'
 
-/** Returns a document after these steps. @throws VALIDATION */
-export const afterSteps = (steps: readonly FieldStep[], document: Fields): Fields => steps.reduce(afterStep, document)
+/**
+ * Returns a document after these steps. They share one copy of its top level, in which `undefined`
+ * stands for no field: a copy for each step would cost more than the schema.
+ * @param before Sees the document before each step.
+ * @throws VALIDATION
+ */
+export function afterSteps(steps: readonly FieldStep[], document: Fields, before?: BeforeStep): Fields {
+  // V8 adds fields slowly to an object that a spread has made.
+  const fields = copyWithout(document, undefined)
+  for (const step of steps) {
+    before?.(step, fields)
+    if (step.kind === 'deriveFields') derive(step, fields)
+    else if (step.path[0] === '*') for (const name of Object.keys(fields)) change(step, fields, name)
+    else change(step, fields, step.path[0]!)
+  }
+  return copyWithout(fields, undefined)
+}
 
-function afterStep(document: Fields, step: FieldStep): Fields {
-  if (step.kind !== 'deriveFields') return walk(step, document, 0, 'value') as Fields
-  assertFree(step, withoutUndefined(document))
-  return withoutUndefined({ ...document, ...outputsOf(step, document) })
+type BeforeStep = (step: FieldStep, fields: Fields) => void
+
+function derive(step: Derive, fields: Record<string, unknown>): void {
+  for (const name of step.outputs)
+    if (fieldOf(fields, name) !== undefined && !step.inputs.includes(name)) throw taken(step, name)
+  const result = derivedBy(step, fields)
+  for (const name of step.outputs) fields[name] = fieldOf(result, name)
+}
+
+function change(step: PathStep, fields: Record<string, unknown>, name: string): void {
+  const value = fieldOf(fields, name)
+  const isRemoved = step.path.length === 1 && step.kind !== 'convertField'
+  if (isRemoved && step.kind === 'renameField') {
+    if (fieldOf(fields, step.to) !== undefined) throw taken(step, step.to)
+    fields[step.to] = value
+  }
+  if (value !== undefined) fields[name] = isRemoved ? undefined : walk(step, value, 1, 'value')
 }
 
 /**
  * Applies a step to a change. It leaves the argument as it is.
- * @param path The end of the step's path that is left at this value.
  * @throws VALIDATION
  */
-export const walked = (step: PathStep, value: unknown, path: StepPath = step.path): unknown =>
-  walk(step, value, step.path.length - path.length, 'change')
+export const walked = (step: PathStep, value: unknown): unknown => walk(step, value, 0, 'change')
 
 /** In a change, `undefined` removes a field. A value lacks the field instead. */
 type Form = 'change' | 'value'
@@ -34,14 +60,14 @@ function walk(step: PathStep, value: unknown, depth: number, form: Form): unknow
   if (value === undefined || value === null) return value
   if (isOperator(value)) return walkedOperator(step, value, depth)
   const name = step.path[depth]
-  if (name === undefined) return resultOf(step, (step as Convert).convert, value)
+  if (name === undefined) return resultOf(step, (step as Convert).convert, copyOf(value))
   if (typeof value !== 'object') return value
   const inner = (part: unknown): unknown => walk(step, part, depth + 1, 'value')
   if (!isRecord(value)) return name === '*' ? mapElements(value, inner) : value
   const isLast = depth === step.path.length - 1
   if (isLast && step.kind === 'renameField') return renamed(step, value, name)
   if (name !== '*' && !Object.hasOwn(value, name)) return value
-  if (isLast && step.kind === 'dropField') return without(value, name)
+  if (isLast && step.kind === 'dropField') return copyWithout(value, name)
   const result: Record<string, unknown> = { ...value }
   for (const key of name === '*' ? Object.keys(value) : [name]) {
     result[key] = inner(value[key])
@@ -56,17 +82,22 @@ function mapElements(value: object, map: (element: unknown) => unknown): unknown
   return value instanceof Map ? new Map([...value].map(([key, entry]) => [key, map(entry)])) : value
 }
 
-function without(fields: Fields, name: string): Fields {
-  const { [name]: _, ...rest } = fields
-  return rest
+/** @param name Undefined: leaves out the fields without a value. */
+function copyWithout(fields: Fields, name: string | undefined): Record<string, unknown> {
+  let copy: Record<string, unknown> = {}
+  for (const key in fields) {
+    const value = fields[key]
+    if ((name === undefined ? value === undefined : key === name) || !Object.hasOwn(fields, key)) continue
+    // An assignment would set the prototype.
+    if (key === '__proto__') copy = { ...copy, [key]: value }
+    else copy[key] = value
+  }
+  return copy
 }
 
 function renamed(step: Rename, fields: Fields, name: string): Fields {
   if (fieldOf(fields, step.to) !== undefined) throw taken(step, step.to)
-  const result: Record<string, unknown> = without(
-    Object.hasOwn(fields, step.to) ? without(fields, step.to) : fields,
-    name,
-  )
+  const result = copyWithout(Object.hasOwn(fields, step.to) ? copyWithout(fields, step.to) : fields, name)
   if (Object.hasOwn(fields, name)) result[step.to] = fields[name]
   return result
 }
@@ -81,11 +112,11 @@ function walkedOperator(step: PathStep, operator: Operator, depth: number): Oper
   return operatorOf(kind, walk(step, operand, depth, 'value'))
 }
 
-/** The function may change its argument, and may return the same object to each caller. */
+/** Returns a copy, because the function may return the same object to each caller. */
 function resultOf<T>(step: FieldStep, run: (argument: T) => unknown, argument: T): unknown {
   let result: unknown
   try {
-    result = run(copyOf(argument))
+    result = run(argument)
   } catch (cause) {
     throw new HarmonyError('VALIDATION', `${textOf(step)} has thrown: ${messageOf(cause)}`, { cause })
   }
@@ -100,16 +131,20 @@ function resultOf<T>(step: FieldStep, run: (argument: T) => unknown, argument: T
 }
 
 /** Has each output, also one that the function omits. @throws VALIDATION */
-export function outputsOf(step: Derive, fields: Fields): Fields {
-  const { inputs, outputs, derive } = step
+export const outputsOf = (step: Derive, fields: Fields): Fields => picked(derivedBy(step, fields), step.outputs)
+
+function derivedBy(step: Derive, fields: Fields): Fields {
   const given: Record<string, unknown> = {}
-  for (const name of inputs) if (fieldOf(fields, name) !== undefined) given[name] = fields[name]
-  const result = resultOf(step, derive, given)
+  for (const name of step.inputs) if (fieldOf(fields, name) !== undefined) given[name] = copyOf(fields[name])
+  const result = resultOf(step, step.derive, given)
   // Either mistake would clear the outputs.
   if (!isRecord(result)) throw refusal(step, `has returned ${shown(result)}; return an object with the outputs`)
-  const other = Object.keys(result).find(name => !outputs.includes(name) && !isSame(result[name], fieldOf(given, name)))
-  if (other !== undefined) throw refusal(step, `has returned "${other}"; correct that name, or add it to the outputs`)
-  return picked(result, outputs)
+  for (const name of Object.keys(result)) {
+    const isPassedOn = step.inputs.includes(name) && isSame(result[name], fieldOf(fields, name))
+    if (!step.outputs.includes(name) && !isPassedOn && result[name] !== undefined)
+      throw refusal(step, `has returned "${name}"; correct that name, or add it to the outputs`)
+  }
+  return result
 }
 
 export const picked = (fields: unknown, names: readonly string[]): Fields =>

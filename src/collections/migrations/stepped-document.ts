@@ -8,14 +8,16 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { nearestName } from '../../core-ports/option-names.ts'
 import { invalid, isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isRecord } from '../format/values.ts'
-import { upgraded } from '../revision/revision.ts'
+import { fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
+import { upgradedOutput } from '../revision/revision.ts'
+import { madeUpName } from '../revision/unknown-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fallbacksIn, mayFallBack } from '../schema/fallbacks.ts'
-import type { Steps } from '../schema/validation.ts'
-import { adviceFor, leftoversIn, reportLeftover, withLeftovers } from './leftovers.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
+import { awaited, type Steps, validatedSoon } from '../schema/validation.ts'
+import { adviceFor, leftoversIn, type Run, reportLeftover, withLeftovers } from './leftovers.ts'
 import { afterSteps, textOf } from './run-steps.ts'
-import { type Derive, type FieldStep, type StepPath, stepsAfter } from './steps.ts'
+import { type FieldStep, type StepPath, stepsAfter } from './steps.ts'
 import { finalPathOf, lackIn, targetsOf } from './targets.ts'
 
 /**
@@ -23,25 +25,30 @@ import { finalPathOf, lackIn, targetsOf } from './targets.ts'
  * @throws VALIDATION, and what the schema throws.
  */
 export function* stepped(definition: Definition, from: number, fields: Fields, start: unknown): Steps<Fields> {
-  const steps = stepsAfter(definition, from)
+  const { steps, strays, mayPassLeftovers } = planOf(definition, from)
   const isOfMigrate = start !== fields
   // `migrate` may return an instance of a class.
   const first = isRecord(start) ? start : { ...(start as Fields) }
-  let [given, stored] = [first, fields]
-  for (const step of steps) {
-    if (step.kind === 'deriveFields') assertInputs(definition, step, steps, given)
-    given = afterSteps([step], given)
-    stored = isOfMigrate ? followed(step, stored, given) : given
-  }
   const run = { definition, steps, first, isOfMigrate }
+  let [given, stored] = [first, fields]
+  const check = (step: FieldStep, before: Fields): void => assertInputs(run, step, strays.get(step) ?? [], before)
+  if (!isOfMigrate) stored = given = afterSteps(steps, first, strays.size > 0 ? check : undefined)
+  else
+    for (const step of steps) {
+      given = afterSteps([step], given, check)
+      stored = followed(step, stored, given)
+    }
   let made: Fields
   try {
-    made = yield* upgraded(definition, stored, given)
+    const answer = validatedSoon(definition, given)
+    made = answer instanceof Promise ? yield* awaited(answer) : answer
   } catch (error) {
     const [leftover] = leftoversIn(run, given)
     if (leftover === undefined || !isHarmonyError(error, 'VALIDATION')) throw error
     throw new HarmonyError('VALIDATION', `${error.message}. ${adviceFor(run, leftover)}`, { issues: error.issues })
   }
+  // The usual case: the schema has at most filled in defaults.
+  if (!mayPassLeftovers && isWithin(given, made)) return withoutUndefined(made)
   // A wrong step makes an object or a list invalid, and its fallback would replace all of it.
   for (const { path } of mayFallBack(definition.schema) ? yield* fallbacksIn(definition.schema, given) : []) {
     const leftover = leftoversIn(run, given).find(
@@ -50,7 +57,48 @@ export function* stepped(definition: Definition, from: number, fields: Fields, s
     if (leftover !== undefined)
       throw invalid(`a fallback would replace all of "${path.join('.')}". ${adviceFor(run, leftover)}`)
   }
-  return withLeftovers(run, given, made, leftover => reportLeftover(run, leftover))
+  const once = yield* upgradedOutput(definition, stored, given, made)
+  return withLeftovers(run, given, once, leftover => reportLeftover(run, leftover))
+}
+
+/** Whether `made` has each value of `given`, at the same place. */
+function isWithin(given: unknown, made: unknown): boolean {
+  if (given === made || given === undefined) return true
+  if (isArray(given))
+    return isArray(made) && given.length === made.length && given.every((one, i) => isWithin(one, made[i]))
+  if (!isRecord(given) || !isRecord(made)) return isSame(given, made)
+  for (const name in given) if (!isWithin(given[name], made[name])) return false
+  return true
+}
+
+/** What holds for all documents of one version. */
+interface Plan {
+  readonly steps: readonly FieldStep[]
+  /** By derivation, its inputs that no later step removes, and that the schema lacks. */
+  readonly strays: ReadonlyMap<FieldStep, readonly string[]>
+  /** Whether the schema's output may have a leftover that is to be reported. */
+  readonly mayPassLeftovers: boolean
+}
+
+/** By `migrations`, which all copies of a definition share, and then by version. */
+const plans = new WeakMap<object, Map<number, Plan>>()
+
+function planOf(definition: Definition, from: number): Plan {
+  const known = plans.get(definition.migrations)
+  if (known?.has(from)) return known.get(from)!
+  const steps = stepsAfter(definition, from)
+  const isLacking = (path: StepPath | undefined) => path !== undefined && lackIn(definition, path) !== undefined
+  const strays = new Map<FieldStep, readonly string[]>()
+  let mayPassLeftovers = fieldsOf(definition).passesUndeclared
+  for (const [i, step] of steps.entries()) {
+    if (step.kind === 'deriveFields') {
+      const names = step.inputs.filter(name => isLacking(finalPathOf([name], steps.slice(i))))
+      if (names.length > 0) strays.set(step, names)
+    } else if (step.kind !== 'convertField') mayPassLeftovers ||= !isLacking([...step.path.slice(0, -1), madeUpName])
+  }
+  const plan = { steps, strays, mayPassLeftovers }
+  plans.set(definition.migrations, (known ?? new Map()).set(from, plan))
+  return plan
 }
 
 /**
@@ -72,24 +120,15 @@ function withValuesOf(into: unknown, from: unknown, [name, ...rest]: StepPath): 
   return { ...(isRecord(into) && into), ...Object.fromEntries(taken) }
 }
 
-/** By step: the inputs that no later step removes, and that the schema lacks. */
-const strays = new WeakMap<Derive, readonly string[]>()
-
 /**
- * Such an input is misspelt, or its `dropField` is forgotten. If a document lacks it, and has a
+ * A stray input is misspelt, or its `dropField` is forgotten. If a document lacks it, and has a
  * field that may be meant instead, the outputs would be wrong, and that field perhaps dropped.
  */
-function assertInputs(definition: Definition, step: Derive, steps: readonly FieldStep[], given: Fields): void {
-  const finalOf = (name: string) => finalPathOf([name], steps.slice(steps.indexOf(step)))
-  const isStray = (path: StepPath | undefined) => path !== undefined && lackIn(definition, path) !== undefined
-  if (!strays.has(step))
-    strays.set(
-      step,
-      step.inputs.filter(name => isStray(finalOf(name))),
-    )
-  for (const name of strays.get(step)!) {
+function assertInputs({ definition, steps }: Run, step: FieldStep, strays: readonly string[], given: Fields): void {
+  if (step.kind !== 'deriveFields') return
+  for (const name of strays) {
     if (fieldOf(given, name) !== undefined) continue
-    const others = Object.keys(given).filter(one => !step.inputs.includes(one))
+    const others = Object.keys(given).filter(one => given[one] !== undefined && !step.inputs.includes(one))
     const isDropped = (one: string) =>
       steps.slice(steps.indexOf(step)).some(later => later.kind === 'dropField' && later.path.join('.') === one)
     const meant = nearestName(name, others) ?? others.find(isDropped)

@@ -61,13 +61,30 @@ function partsOf({ type, fields = {}, rest }: Shape, name: string): unknown[] {
   return parts.filter(part => part !== undefined)
 }
 
+const namesOf = (shapes: readonly Shape[]): string[] =>
+  shapes.flatMap(({ type, fields }) => (type === 'object' ? Object.keys(fields ?? {}) : []))
+
 function adviceFor(shapes: readonly Shape[], path: StepPath, at: number): string {
   const outer = path.slice(0, at).join('.')
-  const names = shapes.flatMap(({ type, fields }) => (type === 'object' ? Object.keys(fields ?? {}) : []))
+  const names = namesOf(shapes)
   const near = nearestName(path[at]!, names)
   if (near !== undefined) return `write "${near}" for "${path[at]}"`
   if (shapes.some(({ type }) => type === 'list')) return `write "${outer}.*" for the elements of that list`
   return names.length === 0
     ? `"${outer}" has no fields`
     : `write one of ${[...new Set(names)].join(', ')} for "${path[at]}"`
+}
+
+/** The declared path that this one is spelt much like. A loose schema takes both. */
+export function nearPathIn(definition: NamedSchema, path: StepPath): StepPath | undefined {
+  let shapes = fieldsOf(definition).root
+  for (const [i, name] of path.entries()) {
+    const parts = shapes.flatMap(one => partsOf(one, name))
+    if (parts.length === 0) {
+      const near = nearestName(name, namesOf(shapes))
+      return near === undefined ? undefined : path.map((one, at) => (at === i ? near : one))
+    }
+    shapes = parts.flatMap(part => shapesOf(definition.schema['~standard'].vendor, 'input', part))
+  }
+  return undefined
 }

@@ -40,8 +40,12 @@ export const revised = (definition: Definition, { isPassed, ...sides }: Revision
  * @throws VALIDATION
  */
 export function* upgraded(definition: Definition, stored: Fields, given: unknown): Steps<Fields> {
-  const made = yield* validated(definition, given)
-  const sides = { stored, given: given as Fields, made, again: undefined }
+  return yield* upgradedOutput(definition, stored, given as Fields, yield* validated(definition, given))
+}
+
+/** Like `upgraded`, for what the schema has made of `given`. */
+export function* upgradedOutput(definition: Definition, stored: Fields, given: Fields, made: Fields): Steps<Fields> {
+  const sides = { stored, given, made, again: undefined }
   return withoutUndefined(yield* onceTransformed(definition, sides, () => 'migration'))
 }
 

@@ -152,3 +152,10 @@ it.each([
   open(options, warnings)
   expect(warnings).toEqual(Array(count).fill(expect.stringContaining('write migrate(old, from)')))
 })
+
+it('a target that a loose schema merely takes gets a warning if it looks misspelt', () => {
+  const warnings: string[] = []
+  const steps = ['items.*.cuont', 'items.*.count', 'items.*.weight'].map(path => convertField(path, same))
+  open({ schema: z.looseObject({ id, items: z.array(item.loose()) }), migrations: { 2: steps } }, warnings)
+  expect(warnings).toEqual([expect.stringContaining('did you mean "items.*.count"?')])
+})
