@@ -55,7 +55,7 @@ test('only an app with drafts and a version without steps loads the code for mig
       [true, {}],
       [false, { version: 2 }],
       [true, { migrations: { 2: [], 3: [] } }],
-      [true, { migrations: { 3: [] } }],
+      [true, { migrate: old => old, migrations: { 3: [] } }],
     ]) {
       const db = await open({ name: 'app', offline, collections: { notes: { schema, key: 'id', ...versions } } })
       loaded.push(performance.getEntriesByType('resource').some(({ name }) => name.includes('/over-migrate-')))

@@ -16,7 +16,8 @@ export const areas = {
     endurance`,
   collections: 'collections document queries totals words migration operators',
   demo: 'demo',
-  drafts: 'lifetime laws draft withdrawn screen offline simulation/rules apps/notes engines/shared-tabs node/members',
+  drafts: `lifetime laws draft kept-mutators withdrawn screen offline simulation/rules apps/notes engines/shared-tabs
+    node/members`,
   encryption: 'encrypt',
   examples: 'apps/ examples manual tutorial booking guide- site\\b',
   guests: 'guest unit/sync rule claims call- pipelined',

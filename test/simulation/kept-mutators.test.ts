@@ -203,6 +203,20 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     ])
   })
 
+  const spreading = (old: Row) => ({ ...old, title: old['heading'] })
+  const both = release(declaring('name price'), { migrate: spreading, migrations: { 3: [...steps, keepMutators()] } })
+  story('D11 a write crosses a spreading migrate, and then steps', both, async ({ open }, room) => {
+    const old = await open(release(declaring('heading price')))
+    old.db.draft.rows.insert({ id: 1, heading: 'a', price: 2 })
+    old.db.draft.rows.put({ id: 2, heading: 'c', price: 4 })
+    old.db.draft.rows.put({ id: 2, heading: 'd', price: 5 })
+    await old.db.draft.rows.update(1, { heading: 'b', price: 3 }).kept
+    await old.quit()
+    expect(await (await open(both)).send()).toEqual(['ok', 'ok', 'ok', 'ok'])
+    expect(await room.collections.rows.get(2)).toMatchObject({ name: 'd', price: 500 })
+    expect(await room.collections.rows.get(1)).toMatchObject({ name: 'b', price: 300 })
+  })
+
   const steady = { ...first, collections: second().collections }
   if (kind === 'peer') {
     story('D38 a draft whose answer was lost is committed', first, async ({ open, sleep }, room) => {
@@ -265,7 +279,14 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       address: v.optional(vPart),
       items: v.optional(v.array(vPart)),
     }),
-    arktype: type({ id: 'number', 'name?': 'unknown', 'b?': 'unknown', 'address?': aPart, 'items?': aPart.array() }),
+    arktype: type({
+      id: 'number',
+      'name?': 'unknown',
+      'b?': 'unknown',
+      'total?': 'unknown',
+      'address?': aPart,
+      'items?': aPart.array(),
+    }),
   }
   const writes: readonly (readonly [Row, string])[] = [
     [{ name: 'a' }, 'ok'],

@@ -9,6 +9,7 @@ import type { Fields } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
 import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
 import { migrated } from '../migrations/migrated-document.ts'
+import { stepsStartAt } from '../migrations/steps.ts'
 import type { Run } from '../revision/changed-document.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../revision/declared-names.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
@@ -104,6 +105,10 @@ export function draftedEdit(
           tags: base === undefined ? [] : tagsAgainst(names, base, fields),
           authorOf: document => namesFor(names, document),
           filled: given => withFillings(names?.['filled'], current, given, isKept),
+          async overSteps(part) {
+            const stepped = { ...part, version: stepsStartAt(definition), id: current[definition.key] }
+            return (await (await draftedEdit(definition, 'update', stepped, defaults)).decide(current))!
+          },
         },
         current,
         stored,

@@ -211,7 +211,7 @@ function assertKeyKnown({ probes, current, before, after }: Merging, derived: re
 const placesOf = ({ copies, derived }: Route): Place[] => [...copies, ...derived]
 
 /** The value with a placeholder for each part that it leaves out, and its author declares. */
-function filled(value: unknown, at: Place, author: NamesAt): unknown {
+export function filled(value: unknown, at: Place, author: NamesAt): unknown {
   if (isArray(value)) return value.map(one => filled(one, at, author))
   if (!isRecord(value)) return value
   const names = [...(author(at) ?? []), ...Object.keys(value)].map(String)

@@ -9,6 +9,9 @@ import { merged } from '../schema/operators.ts'
 import { updateOf } from '../write/edits.ts'
 import { type Doubts, hasTagsOf } from './doubted-base.ts'
 import { migratedWrite, type OldWrite, type Update } from './migrated-write.ts'
+import { Probes } from './probes.ts'
+import { splitWrite } from './split-write.ts'
+import { StepFields } from './step-fields.ts'
 
 export interface OldDraft {
   readonly write: 'put' | 'update'
@@ -25,6 +28,8 @@ export interface OldDraft {
   authorOf(document: Fields): NamesAt
   /** Adds the defaults that the call has drawn. */
   filled(given: Fields): Fields
+  /** Runs this argument as an update of the version at which the steps start. */
+  overSteps(argument: Fields): Promise<Fields>
 }
 
 /** Returns the document to store. @throws VALIDATION, and as `assertConfirmed`. */
@@ -38,10 +43,14 @@ export async function afterOldDraft(
   // A document that is not rewritten yet also has what others have written since the base.
   const former =
     stored !== undefined && schemaVersionOf(stored) === from ? storedFields(stored, definition.name) : undefined
+  // A field that the new version has dropped is no typing error.
+  const quiet = { ...definition, warn: undefined }
+  const ofSteps = new StepFields(quiet, from, current)
   /** The variant of the base has stripped a field of the update, which another one would keep. */
   const isOfOtherVariant = async (): Promise<boolean> => {
     if (tags.length === 0 || former !== undefined) return tags.some(tag => !isSame(base![tag], former![tag]))
-    return !(await hasTagsOf(definition, from, base!, tags, current))
+    if (!(await hasTagsOf(ofSteps.hiddenIn(current), from, base!, tags, current))) return true
+    return ofSteps.names.size > 0 && !(await hasStepTagsOf(quiet, ofSteps, { from, base: base!, tags }, current))
   }
   const [known, output] = (await isOfOtherVariant()) ? [] : [base, made]
   // `undefined` leaves a field with a default alone, so the base's value must not be written back.
@@ -61,8 +70,31 @@ export async function afterOldDraft(
     doubts: former ? undefined : draft.doubts,
     defaults,
   }
-  // A field that the new version has dropped is no typing error.
-  const quiet = { ...definition, warn: undefined }
   const update: Update = (one, change) => updateOf(quiet, current[definition.key], change, defaults).decide(one)
-  return migratedWrite(quiet, old, current, update)
+  if (ofSteps.names.size === 0) return migratedWrite(quiet, old, current, update)
+  const { forSteps, rest } = await splitWrite(quiet, ofSteps, old, names, current)
+  const document = forSteps === undefined ? current : await draft.overSteps(forSteps)
+  return rest === undefined ? document : migratedWrite(ofSteps.hiddenIn(document), rest, document, update)
+}
+
+/** As `hasTagsOf`, for the tags that `migrate` hands to steps. */
+async function hasStepTagsOf(
+  definition: Definition,
+  ofSteps: StepFields,
+  { from, base, tags }: Pick<OldDraft, 'from' | 'tags'> & { readonly base: Fields },
+  current: Fields,
+): Promise<boolean> {
+  const probes = new Probes(definition, from)
+  const [sample] = await probes.samples([base])
+  if (sample === undefined) return false
+  const targets: string[] = []
+  for (const tag of tags) {
+    const copies = await probes.copiesOf(sample, tag, undefined)
+    for (const [name] of copies.length > 0 ? copies : await probes.dependents(sample, tag)) targets.push(name!)
+  }
+  return ofSteps.follow(
+    ofSteps.reachOf(targets.filter(name => ofSteps.names.has(name) && !ofSteps.isUnused(name))).names,
+    base,
+    current,
+  )
 }

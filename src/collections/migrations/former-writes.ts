@@ -83,7 +83,7 @@ const withFormerParents = (steps: readonly FieldStep[], given: Path): Path =>
  * What the steps make of a field. `moved`: it has lost its name, and its value is still in use.
  * `converted`: a function has got the object around it.
  */
-function fateOf(steps: readonly FieldStep[], former: Path): 'dropped' | 'moved' | 'converted' | 'kept' {
+export function fateOf(steps: readonly FieldStep[], former: Path): 'dropped' | 'moved' | 'converted' | 'kept' {
   let [path, isRenamed, isInput, isConverted] = [former, false, false, false]
   for (const step of steps) {
     if (step.kind === 'deriveFields') isInput ||= step.inputs.includes(path[0] as string)

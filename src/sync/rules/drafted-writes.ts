@@ -9,14 +9,17 @@ import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
 import type { Fields } from '../../collections/format/layout.ts'
 import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
-import { fieldOf } from '../../collections/format/values.ts'
+import { fieldOf, withoutFieldAt } from '../../collections/format/values.ts'
+import { stepsStartAt } from '../../collections/migrations/steps.ts'
+import { missingIn } from '../../collections/revision/unknown-fields.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
+import { carriedOut, probed } from '../../collections/schema/validation.ts'
 import { formerOf } from '../../collections/write/write.ts'
 import { invalid, readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { DraftedWrite } from '../../database/collection-layer.ts'
-import { storesIncrement } from '../../database/drafted-operators.ts'
+import { storesIncrement, unpackOperators } from '../../database/drafted-operators.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
 import { baseOnRequest } from '../../drafts/format/built-in.ts'
@@ -130,15 +133,30 @@ export async function runDraft(
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
   const current = stored && write !== 'delete' ? await formerOf(stored, definition, write === 'put') : undefined
-  const document = await (async () => edit.decide(current, stored))().catch(error => {
+  const decided = await (async () => edit.decide(current, stored))().catch(error => {
     // The guest sends the draft again when it knows the outcomes that its base depends on.
     throw isHarmonyError(error, 'VERSION_MISMATCH') ? new ForGuest(error) : error
   })
+  const mayHaveLeftovers =
+    decided !== undefined && current === undefined && crossesMigrateAndSteps(definition, argument)
+  const document = mayHaveLeftovers ? await withoutLeftovers(definition, decided) : decided
   const op: CoreOp | undefined =
     document === undefined
       ? stored && { type: 'delete', key }
       : { type: 'put', key, value: encodeDocument(document, definition) }
   return { op, check: { key, at: found?.timestamp() ?? timestamp(0) }, current, document, change: edit.change }
+}
+
+const crossesMigrateAndSteps = (definition: Definition, argument: unknown): boolean =>
+  definition.migrations.length > 0 && Number(fieldOf(unpackOperators(argument), 'version')) < stepsStartAt(definition)
+
+/**
+ * Steps keep the former fields that a spread in `migrate` passes on, and K15 would refuse a new
+ * document for them. They are stripped, as they were before the app had steps.
+ */
+async function withoutLeftovers(definition: Definition, document: Fields): Promise<Fields> {
+  const { made } = await carriedOut(probed(definition, document))
+  return missingIn(made, document).reduce(withoutFieldAt, document)
 }
 
 const wholeOf = (bytes: Uint8Array) => ({ bytes, valueFrom: 0, valueTo: bytes.length })
