@@ -14,9 +14,9 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
 import { isPatch, mapChange, merged, refusal } from '../schema/operators.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { type Left, namesFor, tagsAgainst, type Variant } from './names.ts'
+import { type Left, namesFor, type Variant } from './names.ts'
 import { withFillings } from './output.ts'
-import { parsedBy } from './parsing.ts'
+import { type Parsing, parsedBy } from './parsing.ts'
 import { doubtBy } from './previewed.ts'
 import { assertNotRefused } from './refusals.ts'
 import { filterFields, mapAt } from './step-places.ts'
@@ -33,7 +33,7 @@ export interface AuthorsChange {
    * has refused the draft on that base. So the present schema parses them, unless a function has.
    */
   readonly unproven: ReadonlySet<string>
-  /** The fields that the write may or may not change, because the steps hide the stored variant. */
+  /** The fields that the write may or may not change, depending on the stored variant. */
   readonly undecided: ReadonlySet<string>
   /** The operands of `arrayRemove` that only a preview has shown (`previewed.ts`), as a change. */
   readonly previewed: Fields
@@ -79,7 +79,13 @@ export function authorsChange(definition: Definition, draft: OldDraft, current: 
     const doubt = doubtOf(place)
     return (value.operand as unknown[]).filter(one => doubt(one) !== undefined)
   })
-  return { change, names, ...doubts, undecided: undecidedIn(notes, stored, change), previewed }
+  return {
+    change,
+    names,
+    ...doubts,
+    undecided: new Set([...ofSomeVariants(notes, stored, change), ...unfilled(argument, stored, change)]),
+    previewed,
+  }
 }
 
 const listIn = <T>(note: unknown): readonly T[] => (isArray(note) ? (note as T[]) : [])
@@ -126,14 +132,18 @@ function asStored({ write, argument, fields }: OldDraft, notes: DeclaredNames) {
   const [unparsed, unproven] = [new Set<string>(), new Set<string>()]
   if (write === 'put') return { change: fields, unparsed, unproven }
   if (parsing !== undefined) return { change: parsedBy(parsing, fields), unparsed, unproven }
-  // The variant of such a base has stripped a field, so `made` says nothing about that.
-  const hasBase = isRecord(base) && tagsAgainst(notes, base, fields).length === 0
-  const outputs = { ...(isRecord(orInsert) && withoutUndefined(orInsert)), ...(hasBase && isRecord(made) && made) }
+  // `made` says nothing about a field that the variant of the base has stripped.
+  const ofBase = isRecord(base) && 'variants' in notes ? namesFor(notes, merged(base, fields))([]) : undefined
+  const hasBase = (name: unknown): boolean => isRecord(base) && ofBase?.has(name) !== false
+  const outputs = {
+    ...(isRecord(orInsert) && withoutUndefined(orInsert)),
+    ...(isRecord(made) && filterFields(made, ([name]) => hasBase(name), 1)),
+  }
   const change = new Map(Object.entries(fields))
   for (const name of listIn<string>(notes['defaulted'])) change.delete(name)
   for (const name of fieldsWithValues(fields).filter(one => change.has(one))) {
     // The base shows that the author has looked for `made`, and has found no difference.
-    if (isOperator(fields[name]) || !Object.hasOwn(outputs, name)) (hasBase ? unproven : unparsed).add(name)
+    if (isOperator(fields[name]) || !Object.hasOwn(outputs, name)) (hasBase(name) ? unproven : unparsed).add(name)
     else if (fields[name] === undefined && outputs[name] !== undefined) change.delete(name)
     else change.set(name, outputs[name])
   }
@@ -170,15 +180,23 @@ function withLeft(left: readonly Left[], stored: Fields, change: Fields): Fields
   return visit(change, [])
 }
 
-function undecidedIn(notes: DeclaredNames, stored: Fields, change: Fields): ReadonlySet<string> {
+/** The fields that only some of the variants have which the stored document may be of. */
+function ofSomeVariants(notes: DeclaredNames, stored: Fields, change: Fields): string[] {
   const tagged = merged(stored, change)
   const variants = listIn<Variant>(notes['variants']).filter(
     ([place, , tags]) => place.length === 0 && tags.every(([at, values]) => fitsTag(valueAt(tagged, at), values)),
   )
   const declared = variants.map(([, names]) => new Set(names))
-  const ofSomeVariants = Object.keys(change).filter(name => declared.some(names => !names.has(name)))
-  // A new variant gets a default only where the document has no value, which may be hidden.
-  const visible = filterFields(stored, (_, value) => value !== null, 1)
-  const filled = withFillings(notes['filled'], visible, change, place => place.length === 0)
-  return new Set([...ofSomeVariants, ...Object.keys(filled).filter(name => !Object.hasOwn(change, name))])
+  return Object.keys(change).filter(name => declared.some(names => !names.has(name)))
+}
+
+/** The fields to which a new variant may give a default that the change lacks. */
+function unfilled({ names, parsing, base }: Fields, stored: Fields, change: Fields): readonly string[] {
+  const [, tag] = listIn<Left>(fieldOf(names, 'left')).find(([place]) => place.length === 0) ?? []
+  if (tag === undefined || isSame(fieldOf(stored, tag), change[tag])) return []
+  // A call that has not seen the document also fills in the fields that all variants have.
+  const isCommon = (name: string) => fieldOf(base, name) !== undefined && !isSame(fieldOf(base, tag), change[tag])
+  const filled = Object.keys(withFillings(fieldOf(names, 'filled'), {}, { [tag]: change[tag] }, () => true))
+  const defaulted = parsing === undefined ? filled.filter(name => !isCommon(name)) : (parsing as Parsing).entered
+  return (defaulted ?? []).filter(name => !Object.hasOwn(change, name) && (fieldOf(stored, name) ?? null) === null)
 }

@@ -80,7 +80,9 @@ function placesAfter(step: PathStep, names: AuthorsChange['names'], change: Fiel
     if (isConverted) return lengths.some(isFound) ? [] : [[text, list]]
     const at = lengths.find(length => place[length] === step.path.at(-1) && isFound(length))
     if (at === undefined) return [[text, found.has(text) ? namesAfter(step, list) : list]]
-    return step.kind === 'renameField' ? [[JSON.stringify(place.with(at, step.to)), list]] : []
+    return step.kind === 'renameField'
+      ? [[JSON.stringify(place.map((one, i) => (i === at ? step.to : one))), list]]
+      : []
   })
   return new Map(entries)
 }
@@ -97,8 +99,9 @@ function* derived(
   assertFree(step, withoutUndefined(change))
   const inputs = step.inputs.filter(name => name !== key)
   for (const name of inputs) {
-    if (unparsed.has(name)) throw unparsedBy(step, name)
-    if (undecided.has(name)) throw refusal(step, name, `needs "${name}", which depends on a variant that steps hide`)
+    if (unparsed.has(name) && Object.hasOwn(change, name)) throw unparsedBy(step, name)
+    if (undecided.has(name))
+      throw refusal(step, name, `needs "${name}", but the draft does not show what the stored variant makes of that`)
   }
   const named = inputs.filter(name => Object.hasOwn(change, name))
   if (named.length === 0) return draft

@@ -21,6 +21,8 @@ export interface Parsing {
   readonly outputs?: readonly (readonly [place: Place, value: unknown])[]
   /** What the run leaves out: undeclared fields, and `undefined` for a field with a default. */
   readonly ignored?: readonly Path[]
+  /** The fields that get a default if the change switches the document to the variant of its tag. */
+  readonly entered?: readonly string[]
 }
 
 /** Only a later release needs the note, so a draft must not grow too large by it. */
@@ -55,9 +57,20 @@ export function parsingOf(
     else outputs.push([place, output])
   })
   if (!isKnown) return undefined
-  if (outputs.length + ignored.length === 0) return {}
-  const parsing = { outputs, ignored }
+  const entered = enteredBy(definition, known)
+  if (outputs.length + ignored.length + entered.length === 0) return {}
+  const parsing = { outputs, ignored, entered }
   return (encoded(parsing)?.length ?? Number.POSITIVE_INFINITY) <= bytesMax ? parsing : undefined
+}
+
+function enteredBy(definition: Definition, known: Fields): string[] {
+  const tree = fieldsOf(definition)
+  const fitting = tree.fitting(tree.root, known)
+  if (fitting.length === tree.root.length) return []
+  return fitting
+    .flatMap(({ fields = {} }) => Object.keys(fields))
+    .filter(name => !Object.hasOwn(known, name) && tree.root.some(({ fields = {} }) => !Object.hasOwn(fields, name)))
+    .filter(name => defaultsAt(definition, known, [name]).includes(true))
 }
 
 /** The change as its author's schema stores it. A guest may send anything as `parsing`. */
