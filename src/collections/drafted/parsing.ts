@@ -21,7 +21,7 @@ export interface Parsing {
   readonly outputs?: readonly (readonly [place: Place, value: unknown])[]
   /** What the run leaves out: undeclared fields, and `undefined` for a field with a default. */
   readonly ignored?: readonly Path[]
-  /** The fields that get a default if the change switches the document to the variant of its tag. */
+  /** The fields that get a default if the change switches the document's variant. */
   readonly entered?: readonly string[]
 }
 

@@ -22,6 +22,8 @@ export interface Page {
   readonly outbox: Outbox
   /** Keeps the page from sending its drafts, until the returned function is called. */
   hold(): () => void
+  /** Ends the hold with which the page was opened. */
+  send(): void
   close(): Promise<void>
 }
 
@@ -97,7 +99,7 @@ export class Site {
   }
 
   /** Opens a tab. All tabs share one outbox. */
-  async open(app: App): Promise<Page> {
+  async open(app: App, held?: 'held'): Promise<Page> {
     const { clock, random } = this.process.platform
     const guest = isHosted(this.role) ? await this.connect() : undefined
     const core = guest ?? ofTab(this.store)
@@ -106,7 +108,6 @@ export class Site {
     const { exclusively } = outbox
     let released = Promise.resolve()
     outbox.exclusively = work => released.then(() => exclusively(work))
-    await this.build.openDrafts(db, { core, outbox, mutators, random, ...(guest && { elsewhere: draftsOf(guest) }) })
     const hold = (): (() => void) => {
       let release = (): void => {}
       released = new Promise(resolve => {
@@ -114,7 +115,9 @@ export class Site {
       })
       return release
     }
-    return { db, outbox, hold, close: () => db.close() }
+    const send = held ? hold() : () => {}
+    await this.build.openDrafts(db, { core, outbox, mutators, random, ...(guest && { elsewhere: draftsOf(guest) }) })
+    return { db, outbox, hold, send, close: () => db.close() }
   }
 
   private async openStore(): Promise<void> {

@@ -24,12 +24,15 @@ export const callText = ({ method, ...args }: Call): string => `${method}(${list
 const fieldText = ({ name, shape, presence }: Field): string =>
   `${name}: ${shapeText(shape)}${presence === 'required' ? '' : `.${presence}`}`
 
-function shapeText(shape: Shape): string {
+export function shapeText(shape: Shape): string {
   if (shape.catches) return `${shapeText({ ...shape, catches: false })}.catch`
   if (shape.type === 'tag') return textOf(shape.value)
   if ('of' in shape) return `${shape.type}(${shapeText(shape.of)})${'check' in shape ? `.${shape.check}` : ''}`
   if (shape.type !== 'object')
-    return shape.type + ('tidy' in shape ? `.${shape.tidy}` : 'coerces' in shape ? '.coerce' : '')
+    return (
+      shape.type +
+      ('tidy' in shape ? `.${shape.tidy}` : 'coerces' in shape ? '.coerce' : 'shifts' in shape ? '.shifts' : '')
+    )
   const variants = variantsOf(shape).map(fields => `{${fields.map(fieldText).join(', ')}}`)
   return shape.variants ? `union(${variants.join(', ')})` : variants[0]!
 }

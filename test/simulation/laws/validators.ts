@@ -3,7 +3,16 @@ import { type Type, type } from 'arktype'
 import * as v from 'valibot'
 import { z } from 'zod'
 import type { App } from './model/app.ts'
-import { choicesOf, constantOf, type Field, isScalar, listLength, type Shape, variantsOf } from './model/schema.ts'
+import {
+  choicesOf,
+  constantOf,
+  type Field,
+  isScalar,
+  listLength,
+  type Shape,
+  shift,
+  variantsOf,
+} from './model/schema.ts'
 import { generated } from './model/values.ts'
 
 /** The source of generated defaults. As with a real clock, two readings in a row are equal. */
@@ -24,6 +33,7 @@ export class Generator {
 }
 
 const isShort = (list: readonly unknown[]): boolean => list.length <= listLength.max
+const shifted = (value: number): number => value + shift
 const toDate = (value: string | Date): Date => new Date(value)
 
 const entriesOf = <T>(fields: readonly Field[], build: (field: Field) => T): Record<string, T> =>
@@ -37,6 +47,7 @@ function withZod(shape: Shape, generator: Generator): z.ZodType {
     case 'text':
       return shape.tidy === 'trim' ? z.string().trim() : shape.tidy ? z.string().toLowerCase() : z.string()
     case 'number':
+      if (shape.shifts) return z.number().transform(shifted)
       return shape.coerces ? z.coerce.number() : z.number()
     case 'date':
       return shape.coerces ? z.coerce.date() : z.date()
@@ -73,6 +84,7 @@ function withValibot(shape: Shape, generator: Generator): v.GenericSchema {
       if (shape.tidy === 'trim') return v.pipe(v.string(), v.trim())
       return shape.tidy ? v.pipe(v.string(), v.toLowerCase()) : v.string()
     case 'number':
+      if (shape.shifts) return v.pipe(v.number(), v.transform(shifted))
       return shape.coerces ? v.pipe(v.union([v.string(), v.number()]), v.transform(Number), v.number()) : v.number()
     case 'date':
       return shape.coerces ? v.pipe(v.union([v.string(), v.date()]), v.transform(toDate), v.date()) : v.date()
@@ -111,6 +123,7 @@ function withArkType(shape: Shape, generator: Generator): Type {
     case 'text':
       return ark(shape.tidy ? `string.${shape.tidy}` : 'string')
     case 'number':
+      if (shape.shifts) return ark(['number', '=>', shifted])
       return ark(shape.coerces ? 'number | string.numeric.parse' : 'number')
     case 'date':
       return ark(shape.coerces ? 'Date | string.date.parse' : 'Date')
@@ -141,6 +154,12 @@ function withArkType(shape: Shape, generator: Generator): Type {
 
 const builders = { zod: withZod, valibot: withValibot, arktype: withArkType }
 
-export const collectionsOf = ({ library, shape, indexes, migrate }: App, generator: Generator) => ({
-  things: { schema: builders[library](shape, generator), key: 'id', indexes, ...(migrate && { version: 2, migrate }) },
+export const collectionsOf = ({ library, shape, indexes, migrate, migrations }: App, generator: Generator) => ({
+  things: {
+    schema: builders[library](shape, generator),
+    key: 'id',
+    indexes,
+    ...(migrate && { version: 2, migrate }),
+    ...(migrations && { migrations }),
+  },
 })

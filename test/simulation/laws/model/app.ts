@@ -8,6 +8,8 @@ export interface App {
   readonly indexes: Readonly<Record<string, { readonly on: readonly string[]; readonly unique: boolean }>>
   /** Only version 2 has one. */
   readonly migrate?: (document: Fields) => Fields
+  /** The option of that name, in place of `migrate`. */
+  readonly migrations?: object
 }
 
 export interface Release {

@@ -9,7 +9,7 @@ export type Shape = Plain & { readonly catches?: boolean }
 
 type Plain =
   | { readonly type: 'text'; readonly tidy?: 'trim' | 'lower' }
-  | { readonly type: 'number' | 'date'; readonly coerces?: boolean }
+  | { readonly type: 'number' | 'date'; readonly coerces?: boolean; readonly shifts?: boolean }
   | { readonly type: 'boolean' | 'set' }
   | { readonly type: 'tag'; readonly value: string }
   | { readonly type: 'choice'; readonly isWide?: boolean }
@@ -46,6 +46,9 @@ export interface Parsing {
   generate(input: object, field: Field, isOfChange: boolean): Unknown
   doubt(cause: Doubt): void
 }
+
+/** What the transform `shifts` adds to a number. Only the laws of steps draw it. */
+export const shift = 10
 
 /** The checks `min` and `refine` of a list. */
 export const listLength = { min: 2, max: 3 }
