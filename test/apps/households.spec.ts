@@ -36,11 +36,14 @@ async function loadNewBuild(tab: Tab, folder: string): Promise<void> {
 /** Makes the change that the example's README proposes. */
 function changeSchema(folder: string): void {
   const file = join(folder, 'src/schema.ts')
-  const lines = [...readFileSync(join(folder, 'README.md'), 'utf8').matchAll(/^- (.*)\n\+ (.*)$/gm)]
+  const lines = [...readFileSync(join(folder, 'README.md'), 'utf8').matchAll(/^([- ]) (.*)\n\+ (.*)$/gm)]
   expect(lines).toHaveLength(2)
   writeFileSync(
     file,
-    lines.reduce((text, [, old, next]) => text.replace(old!, next!), readFileSync(file, 'utf8')),
+    lines.reduce(
+      (text, [, mark, old, next]) => text.replace(old!, mark === '-' ? next! : `${old}\n${next}`),
+      readFileSync(file, 'utf8'),
+    ),
   )
 }
 

@@ -11,7 +11,6 @@ const people = collection({
 })
 
 const cards = collection({
-  version: 1,
   schema: z.object({
     id: z.string().default(() => crypto.randomUUID()),
     title: z.string().min(1).max(200),
