@@ -4,7 +4,7 @@
 
 import type { Database, Draft, Live, Transaction } from '../../../src/api/types.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
-import type { CollectionDefinitions } from '../../../src/index.ts'
+import { type CollectionDefinitions, keepMutators } from '../../../src/index.ts'
 import { CardViews, cardMutators, cardsCollection, drawCardEdit } from './cards.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
@@ -21,9 +21,10 @@ import {
   photoOf,
   type Release,
   valuesOf,
-  versionOf,
+  versionsOf,
 } from './releases.ts'
 import { drawSetting, settingsCollection, valuesOfSettings } from './settings.ts'
+import { numbered, type Versions } from './versions.ts'
 
 type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings'
 
@@ -50,14 +51,19 @@ interface Documents extends Writes<Promise<unknown>> {
   liveTotal(name: string): Live<number>
 }
 
-export const collectionsOf = (release: Release, installation: Installation) =>
-  ({
-    ...notesAndLabels(release),
-    ...(hasItems(installation.traits) && { items: itemsCollection(installation, versionOf(release)) }),
-    ...(installation.traits.includes('operators') && { posts: postsCollection(versionOf(release)) }),
-    ...(installation.traits.includes('cards') && { cards: cardsCollection }),
-    ...(installation.traits.includes('upserts') && { settings: settingsCollection(versionOf(release)) }),
-  }) as CollectionDefinitions
+export function collectionsOf(release: Release, installation: Installation): CollectionDefinitions {
+  const { traits } = installation
+  const versions = versionsOf(release, traits)
+  // No release changes the argument of a mutator.
+  const keep = keepMutators(...Object.keys(mutators))
+  return {
+    ...notesAndLabels(release, versions, keep),
+    ...(hasItems(traits) && { items: itemsCollection(installation, versions, keep) }),
+    ...(traits.includes('operators') && { posts: postsCollection(versions, keep) }),
+    ...(traits.includes('cards') && { cards: cardsCollection }),
+    ...(traits.includes('upserts') && { settings: settingsCollection(versions, keep) }),
+  } as CollectionDefinitions
+}
 
 const countUp = async (tx: Transaction, key: readonly string[]): Promise<void> =>
   tx.put(key, ((await tx.get<number>(key)) ?? 0) + 1)
@@ -130,7 +136,7 @@ export function drawEdit(typist: Typist, edit: number): Typed {
   if (traits.includes('upserts') && random.chance(0.3)) return drawUpsert(typist, edit)
   if (cards !== undefined && random.chance(0.4)) return drawCardEdit(random, edit, cards.isGuest)
   if (traits.includes('queries') && ids.length > 0 && random.chance(0.2)) return drawQueryWrite(typist, edit)
-  if (tags !== undefined && random.chance(0.4)) return drawPostEdit(random, tags, edit)
+  if (tags !== undefined && random.chance(0.4)) return drawPostEdit(typist, tags, edit)
   if (hasItems(traits) && random.chance(0.5)) return drawItemEdit(typist, edit)
   const id = ids.length === 0 ? undefined : random.pick(random.chance(0.7) ? ids.slice(0, 2) : ids)
   const kind = random.pick(['update', 'update', 'update', 'update', 'whole', 'insert', 'function', 'label'] as const)
@@ -197,7 +203,7 @@ function drawQueryWrite({ random, ids: shown }: Typist, edit: number): Typed {
 }
 
 /** The upsert of a new or shared note meets the migrations. No user deletes a shared one. */
-function drawUpsert({ release, random, ids }: Typist, edit: number): Typed {
+function drawUpsert({ release, random, ids, traits }: Typist, edit: number): Typed {
   const way = random.chance(0.15) ? 'collections' : 'draft'
   if (ids.length > 0 && random.chance(0.25)) {
     const [id, columns] = [random.chance(0.5) ? random.pick(sharedNotes) : `n${edit}`, columnsOf(release)]
@@ -209,13 +215,15 @@ function drawUpsert({ release, random, ids }: Typist, edit: number): Typed {
     }
   }
   const { text, id, change, writes } = drawSetting(random, edit)
-  return { text: `${way} ${text}`, writes, run: db => db[way].settings.upsert(id, change) }
+  const fields = numbered(versionsOf(release, traits), change)
+  return { text: `${way} ${text}`, writes, run: db => db[way].settings.upsert(id, fields) }
 }
 
-function drawPostEdit(random: SeededRandom, tags: readonly number[], edit: number): Typed {
+function drawPostEdit({ release, random, traits }: Typist, tags: readonly number[], edit: number): Typed {
   const { text, change, writes } = tags.length > 0 && random.chance(0.2) ? untag(random.pick(tags)) : like(edit)
   const way = random.chance(0.15) ? 'collections' : 'draft'
-  return { text: `${way} ${text}`, writes, run: db => db[way].posts.update(postId, change) }
+  const fields = numbered(versionsOf(release, traits), change)
+  return { text: `${way} ${text}`, writes, run: db => db[way].posts.update(postId, fields) }
 }
 
 function drawItemEdit({ random, items, traits }: Typist, edit: number): Typed {
@@ -254,14 +262,16 @@ function registersOf(columns: readonly Column[], notes: readonly Fields[], label
 const newest = { consistency: 'linearizable' } as const
 
 /** Reads what is committed. `jobRuns`: as in `End`. */
-export async function readRoom(db: AppDatabase, release: Release) {
+export async function readRoom(db: AppDatabase, release: Release, traits: readonly Trait[]) {
+  const versions = versionsOf(release, traits)
   const { notes, labels } = db.collections
   const rowsOf = (prefix: string): Promise<Rows> => db.scan({ prefix: [prefix] }, newest).toArray()
   const found = release.includes('adds a collection') ? await labels.find({}, newest) : []
   const values = registersOf(columnsOf(release), await notes.find({}, newest), found, await rowsOf('register'))
-  if ('posts' in db.collections) Object.assign(values, valuesOfPost(await db.collections.posts.find({}, newest)))
+  if ('posts' in db.collections)
+    Object.assign(values, valuesOfPost(versions, await db.collections.posts.find({}, newest)))
   if ('settings' in db.collections)
-    Object.assign(values, valuesOfSettings(await db.collections.settings.find({}, newest)))
+    Object.assign(values, valuesOfSettings(versions, await db.collections.settings.find({}, newest)))
   const shipped = registersOf([], [], [], await rowsOf('shipped'))
   const unshipped = Object.keys(values).filter(name => name.endsWith('.order') && shipped[name] !== 1)
   return { values, jobRuns: Object.fromEntries(unshipped.map(order => [order, shipped[order] ?? 0])) }
@@ -279,6 +289,7 @@ export async function readItems(db: AppDatabase, traits: readonly Trait[]) {
 export class View {
   readonly cards: CardViews | undefined
   private readonly columns: readonly Column[]
+  private readonly versions: Versions
   private readonly results
 
   constructor(db: AppDatabase, release: Release, traits: readonly Trait[], isGuest: boolean) {
@@ -286,6 +297,7 @@ export class View {
     this.cards = traits.includes('cards') ? new CardViews(db, isGuest) : undefined
     const isWider = release.includes('adds an index')
     this.columns = columnsOf(release)
+    this.versions = versionsOf(release, traits)
     this.results = {
       notes: notes.live(),
       sorted: notes.live({ index: isWider ? 'byAmountAndId' : 'byAmount' }),
@@ -339,8 +351,8 @@ export class View {
     }
     return {
       ...values,
-      ...valuesOfPost(this.results.posts?.current),
-      ...valuesOfSettings(this.results.settings?.current),
+      ...valuesOfPost(this.versions, this.results.posts?.current),
+      ...valuesOfSettings(this.versions, this.results.settings?.current),
     }
   }
 }

@@ -3,12 +3,14 @@
  * an item by its name, which no edit changes, while the edit names the id that was on the screen.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import type { Transaction } from '../../../src/api/types.ts'
+import type { MigrationStep, Transaction } from '../../../src/api/types.ts'
 import { hexEncode } from '../../../src/base/hex.ts'
 import { randomBytes, type SeededRandom } from '../../../src/base/random.ts'
+import { convertField } from '../../../src/index.ts'
 import type { Item } from './oracle/history.ts'
 import type { Trait } from './plan.ts'
 import type { Fields } from './releases.ts'
+import { declared, type Versions } from './versions.ts'
 
 /** The app on one machine. */
 export interface Installation {
@@ -26,16 +28,21 @@ export const openItems = { index: 'byList', eq: ['open'] } as const
 /** No query selects it, and no migration can convert it. */
 export const badItem = { id: 'bad', list: 'archive', name: '', mark: 0 } as const
 
-export function itemsCollection(installation: Installation, version: number) {
+export function itemsCollection(installation: Installation, versions: Versions, keep: MigrationStep) {
+  const checked = (name: unknown): unknown => {
+    if (name === '') throw new Error('this item has no name')
+    return name
+  }
   const migrate = (item: Fields): Fields => {
-    if (item.name === '') throw new Error('this item has no name')
+    checked(item.name)
     return item
   }
+  const stepsOf = () => [convertField('name', checked), keep]
   return {
     schema: schemaOf(installation),
     key: 'id',
     indexes: { byList: ['list'] },
-    ...(installation.traits.includes('a bad document') && version > 1 && { version, migrate }),
+    ...(installation.traits.includes('a bad document') && declared(versions, stepsOf, migrate)),
   }
 }
 

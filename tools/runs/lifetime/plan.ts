@@ -117,6 +117,8 @@ const traitShares = {
   cards: 0.4,
   'late deletions': 0.7,
   upserts: 0.3,
+  steps: 0.85,
+  'a former migrate': 0.3,
 }
 
 export type Trait = keyof typeof traitShares
@@ -172,7 +174,16 @@ export const kindsWithLookups: readonly EventKind[] = [
 const added: readonly EventKind[] = ['device-copied', 'import-interrupted', 'short-spells', ...kindsWithLookups]
 
 /** Each is drawn from a random stream of its own. */
-const addedTraits: readonly Trait[] = ['operators', 'queries', 'impatient users', 'cards', 'late deletions', 'upserts']
+const addedTraits: readonly Trait[] = [
+  'operators',
+  'queries',
+  'impatient users',
+  'cards',
+  'late deletions',
+  'upserts',
+  'steps',
+  'a former migrate',
+]
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
   const random = seededRandom(`lifetime ${seed}`)

@@ -3,9 +3,11 @@
  * under its own number, so that the oracle has a register for it, whose value must be 1.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { MigrationStep } from '../../../src/api/types.ts'
 import { arrayRemove, arrayUnion, increment, patch } from '../../../src/index.ts'
 import type { Values } from './oracle/history.ts'
 import type { Fields } from './releases.ts'
+import { declared, numbered, picked, renames, type Versions } from './versions.ts'
 
 export const postId = 'p'
 
@@ -16,18 +18,20 @@ interface Post {
   readonly counts?: Readonly<Record<string, number>>
 }
 
-function validate(input: unknown): StandardSchemaV1.Result<unknown> {
-  const { id, likes = 0, tags = [], counts = {} } = input as Post
+const names = ['likes', 'tags', 'counts']
+
+function validate(versions: Versions, input: unknown): StandardSchemaV1.Result<unknown> {
+  const { id, likes = 0, tags = [], counts = {} } = picked(versions, input, names) as Post
   const isValid =
     typeof id === 'string' && Array.isArray(tags) && [likes, ...tags, ...Object.values(counts)].every(Number.isInteger)
-  return isValid ? { value: { id, likes, tags, counts } } : { issues: [{ message: 'invalid' }] }
+  return isValid ? { value: numbered(versions, { id, likes, tags, counts }) } : { issues: [{ message: 'invalid' }] }
 }
 
-/** Its migrations change nothing, so they excuse no refusal. */
-export const postsCollection = (version: number) => ({
-  schema: { '~standard': { version: 1, vendor: 'harmonydb', validate } },
+/** Its migrations only rename, so they excuse no refusal. */
+export const postsCollection = (versions: Versions, keep: MigrationStep) => ({
+  schema: { '~standard': { version: 1, vendor: 'harmonydb', validate: (input: unknown) => validate(versions, input) } },
   key: 'id',
-  version,
+  ...declared(versions, version => [...renames(versions, version, names), keep]),
 })
 
 export const like = (edit: number) => ({
@@ -42,8 +46,8 @@ export const untag = (tag: number) => ({
   writes: { [`p${tag}.tag`]: undefined },
 })
 
-export function valuesOfPost([post = {}]: readonly Fields[] = []): Values {
-  const { likes = 0, tags = [], counts = {} } = post as Post
+export function valuesOfPost(versions: Versions, [post = {}]: readonly Fields[] = []): Values {
+  const { likes = 0, tags = [], counts = {} } = picked(versions, post, names) as Post
   const values: Record<string, number> = {}
   for (const [edit, count] of Object.entries(counts)) values[`p${edit}.like`] = count
   for (const tag of tags) values[`p${tag}.tag`] = (values[`p${tag}.tag`] ?? 0) + 1

@@ -3,12 +3,14 @@
  * a note is a set of columns, and a column stands for one or two registers of the oracle.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import type { CollectionDefinitions } from '../../../src/index.ts'
+import type { MigrationStep } from '../../../src/api/types.ts'
+import { type CollectionDefinitions, convertField, deriveFields, dropField, renameField } from '../../../src/index.ts'
 import type { Values } from './oracle/history.ts'
+import { declared, firstWithSteps, type Versions } from './versions.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** The changes that need a new version. Each converts a note of the version before it. */
+/** The changes that need a new version. `migrate` applies each to a note of the version before. */
 const migrations = {
   'renames a field': ({ title, ...rest }) => ({ ...rest, heading: title }),
   'splits a field': ({ place, ...rest }) => {
@@ -24,6 +26,31 @@ const migrations = {
 } satisfies Record<string, (note: Fields) => Fields>
 
 type Migration = keyof typeof migrations
+
+/** The same changes as steps. */
+const steps: Record<Migration, readonly MigrationStep[]> = {
+  'renames a field': [renameField('title', 'heading')],
+  'splits a field': [
+    deriveFields(['place'], ['shelf', 'box'], ({ place }) => {
+      const [shelf, box] = place.split('/')
+      return { shelf, box }
+    }),
+    dropField('place'),
+  ],
+  'joins two fields': [deriveFields(['first', 'last'], ['name'], ({ first, last }) => ({ name: `${first}/${last}` }))],
+  'converts a text to a flag': [
+    convertField('visibility', visibility => visibility === 'public'),
+    renameField('visibility', 'isPublic'),
+  ],
+  'converts a price by its unit': [
+    deriveFields(['price', 'unit'], ['cents'], ({ price, unit }) => ({ cents: unit === 'cent' ? price : price * 100 })),
+  ],
+}
+
+/** Steps leave these inputs for updates that give only one. The next version drops them. */
+export const retiredBy = (change: Change | undefined): readonly string[] =>
+  change === 'joins two fields' ? ['first', 'last'] : change === 'converts a price by its unit' ? ['price', 'unit'] : []
+
 const additions = ['adds a field', 'adds a nested field', 'adds an index', 'adds a collection'] as const
 export type Change = Migration | (typeof additions)[number]
 export type Release = readonly Change[]
@@ -31,6 +58,14 @@ export type Release = readonly Change[]
 export const changes: readonly Change[] = [...additions, ...(Object.keys(migrations) as Migration[])]
 export const needsVersion = (change: Change): change is Migration => change in migrations
 export const versionOf = (release: Release): number => 1 + release.filter(needsVersion).length
+export const versionsOf = (release: Release, traits: readonly string[]): Versions => ({
+  latest: versionOf(release),
+  stepsFrom: firstWithSteps(traits),
+})
+
+/** The change of that version, if the app has declared it in steps. */
+export const changeInSteps = (release: Release, { stepsFrom }: Versions, version: number) =>
+  version < stepsFrom ? undefined : release.filter(needsVersion)[version - 2]
 
 export interface Column {
   readonly name: string
@@ -137,17 +172,24 @@ export function valuesOf(columns: readonly Column[], id: string, fields: Fields)
   return values
 }
 
-export function notesAndLabels(release: Release): CollectionDefinitions {
-  const steps = release.filter(needsVersion)
+export function notesAndLabels(release: Release, versions: Versions, keep: MigrationStep): CollectionDefinitions {
+  const changeOf = (version: number) => changeInSteps(release, versions, version)
+  const stepsOf = (version: number) => [
+    ...retiredBy(changeOf(version - 1)).map(dropField),
+    ...steps[changeOf(version)!],
+    keep,
+  ]
+  const covered = release.filter(needsVersion).slice(0, versions.stepsFrom - 2)
+  const migrate = (note: Fields, from: number) =>
+    covered.slice(from - 1).reduce((old, step): Fields => migrations[step](old), note)
+  const retired = columnsOf([])
+    .filter(({ name }) => retiredBy(changeOf(versions.latest)).includes(name))
+    .map((column): Column => ({ ...column, isOptional: true }))
   const isWider = release.includes('adds an index')
   const notes = {
-    schema: schemaOf(columnsOf(release)),
+    schema: schemaOf([...columnsOf(release), ...retired]),
     key: 'id',
-    version: versionOf(release),
-    ...(steps.length > 0 && {
-      migrate: (note: Fields, from: number) =>
-        steps.slice(from - 1).reduce((old, step): Fields => migrations[step](old), note),
-    }),
+    ...declared(versions, stepsOf, migrate),
     indexes: { byAmount: ['amount'], ...(isWider && { byAmountAndId: ['amount', 'id'] }) },
     totals: { amounts: { sum: 'amount' }, ...(isWider && { count: {} }) },
   }

@@ -6,7 +6,7 @@ import { readableCards } from './cards.ts'
 import type { Context } from './context.ts'
 import { openItems } from './items.ts'
 import { authenticate, userOf } from './login.ts'
-import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
+import { columnsOf, type Fields, type Release, valuesOf, versionsOf } from './releases.ts'
 import { valuesOfSettings } from './settings.ts'
 
 const forPhotos = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesPerDay: 2 ** 30 }
@@ -25,7 +25,7 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
           register.endsWith('.public') ? [] : edit,
         )
       : collection === 'settings'
-        ? Object.values(valuesOfSettings([document]))
+        ? Object.values(valuesOfSettings(versionsOf(release, traits), [document]))
         : [document.mark ?? document.label]
   const ruleFor = (collection: string): WriteRule => ({
     collection,

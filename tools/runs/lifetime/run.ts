@@ -340,7 +340,7 @@ class Life {
   private async recordEnd(): Promise<void> {
     const { context, server, devices } = this
     const read = async (db: AppDatabase) => ({
-      ...(await readRoom(db, context.newest)),
+      ...(await readRoom(db, context.newest, context.traits)),
       ...(await readItems(db, context.traits)),
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
       cards: context.traits.includes('cards') ? await readCards(db, context.isSerial) : undefined,

@@ -181,7 +181,7 @@ export class Server {
   /** Restores a copy of the bucket from a moment at which nothing is unsent. */
   async rehearseRestore(): Promise<void> {
     const { history } = this.context
-    const read = async (db: AppDatabase) => (await readRoom(db, this.release)).values
+    const read = async (db: AppDatabase) => (await readRoom(db, this.release, this.context.traits)).values
     const versionOf = async (db: AppDatabase) => {
       const snapshot = await db.snapshot()
       await snapshot.close()

@@ -3,27 +3,31 @@
  * so users who create the same document have to keep each other's.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { MigrationStep } from '../../../src/api/types.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { Values } from './oracle/history.ts'
 import type { Fields } from './releases.ts'
+import { declared, numbered, picked, renames, type Versions } from './versions.ts'
 
 const names = ['language', 'theme', 'zoom']
 
 /** The default of each field. No edit has this number. */
 const unset = 0
 
-function validate(input: unknown): StandardSchemaV1.Result<unknown> {
-  const given = input as Fields
+function validate(versions: Versions, input: unknown): StandardSchemaV1.Result<unknown> {
+  const given = picked(versions, input, names)
   const fields = names.map(name => [name, given[name] ?? unset] as const)
   const isValid = typeof given.id === 'string' && fields.every(([, value]) => Number.isInteger(value))
-  return isValid ? { value: { id: given.id, ...Object.fromEntries(fields) } } : { issues: [{ message: 'invalid' }] }
+  return isValid
+    ? { value: numbered(versions, { id: given.id, ...Object.fromEntries(fields) }) }
+    : { issues: [{ message: 'invalid' }] }
 }
 
-/** Its migrations change nothing, so they excuse no refusal. */
-export const settingsCollection = (version: number) => ({
-  schema: { '~standard': { version: 1, vendor: 'harmonydb', validate } },
+/** Its migrations only rename, so they excuse no refusal. */
+export const settingsCollection = (versions: Versions, keep: MigrationStep) => ({
+  schema: { '~standard': { version: 1, vendor: 'harmonydb', validate: (input: unknown) => validate(versions, input) } },
   key: 'id',
-  version,
+  ...declared(versions, version => [...renames(versions, version, names), keep]),
 })
 
 export function drawSetting(random: SeededRandom, edit: number) {
@@ -32,7 +36,8 @@ export function drawSetting(random: SeededRandom, edit: number) {
   return { text: `upsert of ${name} in ${id}`, id, change: { [name]: edit }, writes: { [`${id}.${name}`]: edit } }
 }
 
-export function valuesOfSettings(all: readonly Fields[] = []): Values {
+export function valuesOfSettings(versions: Versions, documents: readonly Fields[] = []): Values {
+  const all = documents.map(one => picked(versions, one, names))
   const entries = all.flatMap(one => names.map(name => [`${one.id}.${name}`, one[name] as number] as const))
   return Object.fromEntries(entries.filter(([, value]) => value !== unset))
 }

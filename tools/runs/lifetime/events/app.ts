@@ -1,9 +1,18 @@
 /** Events of the app: what its users type, and what its developers release or roll back. */
 import { dayMs } from '../../hosts/bucket.ts'
 import { drawEdit, manyNotes, wholeNote } from '../app.ts'
-import type { Edit } from '../oracle/history.ts'
+import { type Edit, lacksInput } from '../oracle/history.ts'
 import type { Page } from '../page.ts'
-import { addedBy, type Change, derivedBy, needsVersion, type Release } from '../releases.ts'
+import {
+  addedBy,
+  type Change,
+  changeInSteps,
+  derivedBy,
+  needsVersion,
+  type Release,
+  retiredBy,
+  versionsOf,
+} from '../releases.ts'
 import { grant } from './grants.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 
@@ -55,6 +64,22 @@ const sets = ({ writes }: Edit, fields: readonly (string | undefined)[] = []): b
 
 const writesAddition = (change: Change) => (edit: Edit) => sets(edit, [addedBy[change]])
 
+/** `migrate` may refuse any write of a derived field. Steps refuse only one that lacks an input. */
+function expectRefusals(scene: Scene, change: Change): void {
+  const { newest, traits, history } = scene.context
+  const versions = versionsOf(newest, traits)
+  if (versions.latest < versions.stepsFrom) {
+    history.inferred.add(change)
+    const isDerived = (edit: Edit) => !edit.text.startsWith('insert') && sets(edit, derivedBy[change])
+    grant(scene, 'migrated update', edit => !edit.release.includes(change) && isDerived(edit))
+    return
+  }
+  history.derivations.push({ change, inputs: retiredBy(change) })
+  const dropped = changeInSteps(newest, versions, versions.latest - 1)
+  if (dropped !== undefined)
+    grant(scene, 'migrated update', edit => lacksInput(edit, { change: dropped, inputs: retiredBy(dropped) }))
+}
+
 function rollBack(scene: Scene): Promise<void> | undefined {
   const { context } = scene
   const last = context.published.at(-1)
@@ -91,11 +116,7 @@ export const appEvents = {
     if (change === undefined) return
     context.newest = [...context.newest, change]
     context.tell(`release ${context.newest.length} ${change}`)
-    grant(
-      scene,
-      'migrated update',
-      edit => !edit.release.includes(change) && !edit.text.startsWith('insert') && sets(edit, derivedBy[change]),
-    )
+    if (needsVersion(change)) expectRefusals(scene, change)
     const onDeployed = server && grant(scene, 'older schema', writesAddition(change))
     await publish(scene, context.newest)
     onDeployed?.()

@@ -1,7 +1,7 @@
 /** Judges refusals and other errors. Each needs an excuse. */
 import type { Allowance } from './allowance.ts'
 import type { Excuse } from './excuses.ts'
-import { described, type Edit, type Failure, type History, isMeant } from './history.ts'
+import { described, type Edit, type Failure, type History, inputsOf, isMeant, lacksInput } from './history.ts'
 import type { Standing } from './items.ts'
 
 const never = Number.POSITIVE_INFINITY
@@ -52,8 +52,11 @@ export class ErrorJudge {
     yield* edit.excuses
     if (code === this.codeOfConflict(edit)) yield 'conflicting edit'
     if (this.isOvertakenByCopy(edit)) yield 'copied device'
-    // The base for a migration may be missing.
-    if (edit.keptMs === undefined && edit.outcome?.type === 'refused' && code === 'VALIDATION') yield 'unkept draft'
+    if (this.hasStaleInputs(edit)) yield 'migrated update'
+    // `migrate` needs a base, which may be missing. Steps read none.
+    const needsBase = [...this.history.inferred].some(change => !edit.release.includes(change))
+    if (needsBase && edit.keptMs === undefined && edit.outcome?.type === 'refused' && code === 'VALIDATION')
+      yield 'unkept draft'
     const creator = this.creatorOf(edit)
     // A draft shares the doubt about its creator. The update of a note has only its own.
     const isOwn = creator?.device === edit.device && (edit.aim !== undefined || edit.text.startsWith('delete'))
@@ -62,6 +65,21 @@ export class ErrorJudge {
     // A restore makes the insert pending again, and then every kind of edit depends on it (D24).
     if (isAtRisk || (creator?.device === edit.device && this.waitsAgain(creator, edit))) yield 'restored draft'
     if (isAtRisk && this.history.merging.size > 0) yield 'merged draft'
+  }
+
+  /** Whether the edit needs stored inputs, and newer code may have written their output since. */
+  private hasStaleInputs(edit: Edit): boolean {
+    const { derivations, edits } = this.history
+    return derivations.some(derivation => {
+      if (!lacksInput(edit, derivation)) return false
+      const register = inputsOf(edit, derivation)[0]!
+      return edits.some(
+        one =>
+          one.release.includes(derivation.change) &&
+          register in one.writes &&
+          one.madeMs <= (edit.outcome?.atMs ?? never),
+      )
+    })
   }
 
   /** The code with which the other edits may refuse this one. */

@@ -60,6 +60,24 @@ export const described = ({ number, device, text, outcome }: Edit): string =>
 export const isMeant = ({ keptMs, outcome }: Edit): boolean =>
   outcome === undefined ? keptMs !== undefined : outcome.type === 'committed'
 
+/** A change of the app whose steps compute a field of a note from several others. */
+export interface Derivation {
+  readonly change: string
+  /** A field that no user edits is no register. */
+  readonly inputs: readonly string[]
+}
+
+/** The registers of the inputs that an edit writes. */
+export const inputsOf = ({ writes }: Edit, { inputs }: Derivation): string[] =>
+  Object.keys(writes).filter(register => inputs.includes(register.split('.')[1]!))
+
+/** Whether an update from before the derivation gives some of its inputs, but not all. */
+export function lacksInput(edit: Edit, derivation: Derivation): boolean {
+  if (edit.release.includes(derivation.change) || !edit.text.includes('update of')) return false
+  const given = inputsOf(edit, derivation).length
+  return given > 0 && given < derivation.inputs.length
+}
+
 export type Outcome = { readonly atMs: number } & (
   | { readonly type: 'committed' | 'withdrawn' }
   | { readonly type: 'refused'; readonly code: string; readonly reason: string; readonly hasArguments: boolean }
@@ -164,6 +182,9 @@ export interface End {
 export class History {
   /** The kinds of the events that have begun. */
   readonly events = new Set<string>()
+  /** The released changes whose version has no steps. */
+  readonly inferred = new Set<string>()
+  readonly derivations: Derivation[] = []
   readonly failures: Failure[] = []
   /** By the number of an edit, the user in whose name a host first ran it. */
   readonly senders = new Map<number, string>()

@@ -1,0 +1,44 @@
+/** How a collection of the simulated app declares its versions: with `migrate`, steps, or both. */
+import type { MigrationStep } from '../../../src/api/types.ts'
+import { renameField } from '../../../src/index.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+export interface Versions {
+  readonly latest: number
+  /** The first that has steps. `migrate` covers those before it. */
+  readonly stepsFrom: number
+}
+
+export function firstWithSteps(traits: readonly string[]): number {
+  if (!traits.includes('steps')) return Number.POSITIVE_INFINITY
+  return traits.includes('a former migrate') ? 3 : 2
+}
+
+/** The options of a collection. A former version that had no `migrate` gets an empty list. */
+export function declared(
+  { latest, stepsFrom }: Versions,
+  stepsOf: (version: number) => readonly MigrationStep[],
+  migrate?: (document: Fields, from: number) => Fields,
+) {
+  const former = migrate !== undefined && Math.min(latest, stepsFrom - 1) > 1 && { migrate }
+  if (latest < stepsFrom) return { version: latest, ...former }
+  const migrations: Record<number, readonly MigrationStep[]> = {}
+  for (let version = former ? stepsFrom : 2; version <= latest; version++)
+    migrations[version] = version < stepsFrom ? [] : stepsOf(version)
+  return { migrations, ...former }
+}
+
+/** Some collections rename all fields in each version with steps: `zoom`, `zoom2`, `zoom3`. */
+const nameIn = ({ latest, stepsFrom }: Versions, field: string): string =>
+  latest < stepsFrom || field === 'id' ? field : field + latest
+
+export const renames = ({ stepsFrom }: Versions, version: number, fields: readonly string[]): MigrationStep[] =>
+  fields.map(field => renameField(nameIn({ latest: version - 1, stepsFrom }, field), field + version))
+
+export const numbered = (versions: Versions, fields: Fields): Fields =>
+  Object.fromEntries(Object.entries(fields).map(([field, value]) => [nameIn(versions, field), value]))
+
+/** These fields, as that version names them. It ignores their former names. */
+export const picked = (versions: Versions, document: unknown, fields: readonly string[]): Fields =>
+  Object.fromEntries(['id', ...fields].map(field => [field, (document as Fields)[nameIn(versions, field)]]))
