@@ -28,7 +28,7 @@ export function stopSites(): void {
   for (const close of closers.splice(0)) close()
 }
 
-async function install(release: string, folder: string): Promise<typeof plugin> {
+export async function install(release: string, folder: string): Promise<typeof plugin> {
   cpSync('package.json', join(folder, 'package.json'))
   if (release === thisBuild)
     for (const part of ['dist/node', 'dist/browser']) cpSync(part, join(folder, part), { recursive: true })

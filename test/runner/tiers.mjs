@@ -99,7 +99,7 @@ export const gated = {
   },
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
   package: { without: 'bundlers doc-comments examples git-url image linked rule-types traces' },
-  browser: { only: 'conformance live released*' },
+  browser: { only: 'conformance live migrations released*' },
   demo: { only: 'demo-bank' },
   chromium: { only: 'blobs tabs' },
   firefox: { only: 'manual storage tabs' },
