@@ -40,6 +40,10 @@ test.each(seedsOf(1, 5000))('the laws of steps hold for the cases of seed %i', a
   expect(causes.filter(cause => cause !== undefined).length).toBeLessThan(causes.length / 4)
 })
 
+test.each([1661, 2560, 2668, 840010157])('the laws of steps hold for case %i, which has found a fault', async seed => {
+  expect((await play(seed, builds)).violation).toBeUndefined()
+})
+
 /** In the bundle, `flaw` names the one that is active. */
 const has = (flaw: string): string => `(globalThis as { flaw?: string }).flaw === '${flaw}'`
 

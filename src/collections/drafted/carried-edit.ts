@@ -85,7 +85,8 @@ function namesOf(definition: Definition, { argument }: OldDraft, after: AuthorsC
     const place = JSON.parse(text) as Place
     return [text, names.filter(name => !isOfOtherVariant(place, name))]
   })
-  return { ...Object.fromEntries(lists), previewed, isBlind: fieldOf(notes, 'isBlind') }
+  // Without `variants`, the run would not look up its own names in a union whose tag is not given.
+  return { ...Object.fromEntries(lists), variants: [], previewed, isBlind: fieldOf(notes, 'isBlind') }
 }
 
 /**

@@ -20,7 +20,7 @@ export type Operator =
 
 export const isOperator = (value: unknown): value is Operator => isFields(value) && '$' in value
 
-const setsValue = (value: unknown): boolean =>
+export const setsValue = (value: unknown): boolean =>
   isOperator(value) && value.$ === 'patch' ? Object.values(value.fields).some(setsValue) : value !== undefined
 
 export const replacesObject = (change: Fields): boolean =>

@@ -3,7 +3,7 @@
  * document is migrated afterwards. So nothing here carries a write: `table.ts` only says which ones
  * are refused.
  */
-import { isOperator, type Operator } from '../model/change.ts'
+import { isOperator, type Operator, setsValue } from '../model/change.ts'
 import { constantOf, type Field, fieldsFor, type ObjectShape, type Shape, shift } from '../model/schema.ts'
 import { type Fields, isEqual, isFields, mapFields } from '../model/values.ts'
 import { refuse } from '../model/verdict.ts'
@@ -76,7 +76,7 @@ function changed(shape: ObjectShape, stored: Fields, change: Fields, isPatch = f
   for (const [name, value] of Object.entries(change)) {
     const field = fields.find(one => one.name === name)
     if (field === undefined) {
-      if (isOperator(value) || (isPatch && value !== undefined)) refuse('the variant lacks a field')
+      if ((isOperator(value) || isPatch) && setsValue(value)) refuse('the variant lacks a field')
     } else if (isOperator(value)) next[name] = operated(field.shape, stored[name] ?? undefined, value)
     else if (value !== undefined || field.presence !== 'constant') next[name] = parsed(field.shape, value)
   }
