@@ -27,7 +27,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Screen',
     fault: 'a write by query leaves out a match',
-    likely: 'cards-of-three-users.json',
+    likely: 'seed 5',
     needs: ['cards'],
     file: 'src/collections/write/by-query/query-write.ts',
     edits: [['found.push(document[definition.key])', 'found[0] = document[definition.key]']],
@@ -80,7 +80,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'a draft stores the result of its operators',
-    likely: 'seed 2',
+    likely: 'move-during-first-download.json',
     needs: ['operators', 'offline'],
     file: 'src/collections/drafted/argument.ts',
     edits: [
@@ -103,6 +103,22 @@ const breaches: readonly Breach[] = [
         'if (write === "update" && fields.likes) current = yield* awaited(editOf(fields, {}).decide(current)); const tagged = merged(',
       ],
     ],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a draft keeps the outputs of a derivation as they are stored',
+    likely: 'offline-over-steps.json',
+    needs: ['steps', 'release', 'offline'],
+    file: 'src/collections/drafted/carry.ts',
+    edits: [['{ ...change, ...outputs }', 'change']],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a draft is refused although the stored inputs would do',
+    likely: 'offline-over-steps.json',
+    needs: ['steps', 'release', 'offline'],
+    file: 'src/collections/drafted/carry.ts',
+    edits: [['if (replaced !== undefined) throw', 'throw']],
   },
   {
     promise: 'Screen',

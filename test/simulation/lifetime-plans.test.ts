@@ -11,6 +11,7 @@ const told: Readonly<Record<string, string>> = {
   'forgotten-vote.json': 'recovers, because',
   'merge-cancelled-twice.json': 'the merge of cy is cancelled',
   'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
+  'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',
   'reads-amid-a-replace.json': 'restores a large file',
   'second-merge-of-a-migrated-copy.json': 'the merge of bob fails with TIMEOUT',
   'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
