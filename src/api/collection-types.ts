@@ -51,7 +51,7 @@ export type IndexDefinition<T> =
     }
 
 /** The argument of `collection`. */
-export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNames> {
+export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNames, Migrated = Input<S>> {
   /**
    * Any schema with the Standard Schema interface (zod, valibot, arktype). Documents are validated
    * before they are written, never when they are read.
@@ -79,11 +79,12 @@ export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNa
    */
   readonly migrations?: Migrations
   /**
-   * Turns a document of an older version into one that the schema accepts. You can declare the type
-   * of the old documents: `migrate: (old: { id: string }) => …`.
+   * For older apps; prefer `migrations`. Turns a document of an older version into one that the
+   * schema accepts, or that the first steps take. You can declare the type of the old documents:
+   * `migrate: (old: { id: string }) => …`.
    */
   // A method, because only the parameters of methods may have a narrower type.
-  migrate?(document: Record<string, unknown>, from: number): Input<S> | Promise<Input<S>>
+  migrate?(document: Record<string, unknown>, from: number): Migrated | Promise<Migrated>
 }
 
 /** A collection as `open` takes it. Create one with `collection`. */
@@ -123,6 +124,9 @@ type TakesItsOutput<S extends StandardSchemaV1> =
         readonly schema: 'this schema must also accept what it puts out: a document is validated again when it is updated'
       }
 
+/** With steps, `migrate` yields a former version, whose type is not known. */
+type BeforeSteps<M> = M extends Migrations ? object : never
+
 export type DefineCollection = <
   S extends StandardSchemaV1,
   const K extends IdColumn<Output<S>>,
@@ -131,8 +135,11 @@ export type DefineCollection = <
   const D extends Readonly<
     Record<string, TotalDefinition<Column<Output<S>>, Summable<Output<S> | Declared<Output<S>>>>>
   > = NoNames,
+  M extends Migrations = never,
 >(
-  definition: CollectionOptions<S, K, I, R, D> & TakesItsOutput<S>,
+  definition: CollectionOptions<S, K, I, R, D, Input<S> | BeforeSteps<M>> & {
+    readonly migrations?: M | undefined
+  } & TakesItsOutput<S>,
 ) => CollectionDefinition<
   Output<S>,
   Input<S>,

@@ -3,7 +3,7 @@
  * under @ts-expect-error is a mistake that an editor underlines.
  */
 import { z } from 'zod'
-import { collection, open } from '../../../platform/node/entry.ts'
+import { collection, open, renameField } from '../../../platform/node/entry.ts'
 import type { Database, Document } from '../../../src/api/types.ts'
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
@@ -47,6 +47,12 @@ const tasks = collection({
   version: 2,
   migrate: ({ text, ...rest }: { id: string; at: number; text: string }) => ({ ...rest, what: text, amount: 1 }),
 })
+/** Before steps, `migrate` stays as it was, and so yields names that the schema has no longer. */
+const named = z.object({ id: z.string(), name: z.string() })
+const toTitle = ({ id, text }: { id: string; text: string }) => ({ id, title: text })
+collection({ schema: named, key: 'id', migrate: toTitle, migrations: { 3: [renameField('title', 'name')] } })
+// @ts-expect-error: without steps, it has to yield the present version.
+collection({ schema: named, key: 'id', version: 2, migrate: toTitle })
 same<Todo['done'], boolean>(true)
 
 const definitions = { todos, people, shapes, tasks }
