@@ -49,8 +49,5 @@ export interface Versions {
 /** Steps lead from this version to the present one. Below it, only `migrate` knows the way. */
 export const stepsStartAt = ({ version, migrations }: Versions): number => version - migrations.length
 
-export const migrationsAfter = ({ migrations }: Versions, from: number): readonly Migration[] =>
-  migrations.filter(({ version }) => version > from)
-
-export const stepsAfter = (versions: Versions, from: number): readonly FieldStep[] =>
-  migrationsAfter(versions, from).flatMap(({ steps }) => steps)
+export const stepsAfter = ({ migrations }: Versions, from: number): readonly FieldStep[] =>
+  migrations.filter(({ version }) => version > from).flatMap(({ steps }) => steps)

@@ -33,7 +33,7 @@ export type Write =
 
 export const idOf = (write: Write): string => ('id' in write ? write.id : (write.document.id as string))
 
-export const defined = (fields: Fields): Fields =>
+const defined = (fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))
 
 export const pick = (fields: Fields, names: readonly string[]): Fields =>
