@@ -116,8 +116,8 @@ export function assertStepsFit(definition: Declared, at: string): void {
     )
   const all = stepsAfter(definition, start)
   for (const { version, steps } of migrations)
-    for (const step of steps) {
-      const fault = faultOf(definition, step, all.slice(all.indexOf(step) + 1))
+    for (const [i, step] of steps.entries()) {
+      const fault = faultOf(definition, step, all.slice(all.indexOf(step) + 1)) ?? orderFaultOf(step, steps.slice(0, i))
       if (fault !== undefined) throw invalid(`${at}.migrations.${version}: ${textOf(step)} ${fault}`)
     }
 }
@@ -138,6 +138,19 @@ function faultOf(definition: Declared, step: FieldStep, later: readonly FieldSte
     if (lack === undefined) continue
     const text = path!.join('.')
     return `leads to "${text}", which the schema lacks; ${lack}. If a later version has removed or renamed it, add dropField('${text}') or a renameField there`
+  }
+  return undefined
+}
+
+/** @param earlier Of the same version, so that no user can have written an input again. */
+function orderFaultOf(step: FieldStep, earlier: readonly FieldStep[]): string | undefined {
+  if (step.kind !== 'deriveFields') return undefined
+  for (const name of step.inputs.filter(one => !step.outputs.includes(one))) {
+    const isInput = (path: StepPath): boolean => path.length === 1 && path[0] === name
+    const removes = (one: FieldStep) => (one.kind === 'dropField' || one.kind === 'renameField') && isInput(one.path)
+    const last = earlier.filter(one => removes(one) || targetsOf(one).some(isInput)).at(-1)
+    if (last !== undefined && removes(last))
+      return `reads "${name}" after ${textOf(last)} has removed it; put deriveFields before that step`
   }
   return undefined
 }

@@ -31,7 +31,8 @@ export interface Leftover {
   readonly at: Path
   /** As a step would name it. */
   readonly path: StepPath
-  readonly isOfOtherVariant: boolean
+  /** `taken`: a loose schema takes the field, so it need not be a mistake. */
+  readonly kind: 'undeclared' | 'of another variant' | 'taken'
 }
 
 /** Where the walk is. It links to the outer place, because few documents need a path. */
@@ -41,11 +42,11 @@ interface Place {
   readonly isEntry: boolean
 }
 
-function leftoverAt(last: Place, isOfOtherVariant: boolean): Leftover {
+function leftoverAt(last: Place, kind: Leftover['kind']): Leftover {
   const places: Place[] = []
   for (let place: Place | undefined = last; place !== undefined; place = place.outer) places.unshift(place)
   const path = places.map(({ step, isEntry }) => (isEntry ? '*' : `${step}`))
-  return { at: places.map(({ step }) => step), path, isOfOtherVariant }
+  return { at: places.map(({ step }) => step), path, kind }
 }
 
 const isNested = (value: unknown): value is object => typeof value === 'object' && value !== null
@@ -84,15 +85,10 @@ export function withLeftovers(run: Run, given: Fields, made: Fields, onLeftover:
         // A transform may consume a declared field, and a map may parse its keys.
         if (isKnown && objects.every(one => takes(one, name))) continue
         result = { ...result, [name]: value }
-        onLeftover(
-          leftoverAt(
-            place,
-            shapes.some(one => declares(one, name)),
-          ),
-        )
+        onLeftover(leftoverAt(place, shapes.some(one => declares(one, name)) ? 'of another variant' : 'undeclared'))
       } else if (!isKnown && objects.length > 0) {
-        const leftover = leftoverAt(place, false)
-        if (lackIn(definition, leftover.path) ?? misspelling(run, leftover)) onLeftover(leftover)
+        const leftover = leftoverAt(place, 'undeclared')
+        onLeftover(lackIn(definition, leftover.path) === undefined ? { ...leftover, kind: 'taken' } : leftover)
       } else if (isNested(value)) {
         const inner = visit(value, output[name], tree.inside(objects, name), place)
         if (inner !== output[name]) result = { ...result, [name]: inner }
@@ -110,7 +106,7 @@ export function leftoversIn(run: Run, given: Fields): readonly Leftover[] {
   withLeftovers(run, given, given, leftover => found.push(leftover))
   // A likely typing error explains the failure best.
   const isMisspelt = (leftover: Leftover): number => Number(misspelling(run, leftover) !== undefined)
-  return found.sort((a, b) => isMisspelt(b) - isMisspelt(a))
+  return found.filter(one => one.kind !== 'taken' || isMisspelt(one)).sort((a, b) => isMisspelt(b) - isMisspelt(a))
 }
 
 /** Shorter names are all alike. */
@@ -132,10 +128,10 @@ const hasName = (value: unknown, name: string): boolean =>
   (Object.hasOwn(value, name) || Object.values(value).some(one => hasName(one, name)))
 
 function stepFor(run: Run, leftover: Leftover): string {
-  const { path, isOfOtherVariant } = leftover
+  const { path, kind } = leftover
   const [text, name] = [path.join('.'), path.at(-1)!]
   // `dropField` applies in every variant.
-  if (isOfOtherVariant)
+  if (kind === 'of another variant')
     return `a ${path.length === 1 ? 'deriveFields' : `convertField('${path.slice(0, -1).join('.')}')`} that clears "${name}" in this variant`
   const misspelt = misspelling(run, leftover)
   if (misspelt?.kind === 'renameField')
@@ -149,10 +145,16 @@ export const adviceFor = (run: Run, leftover: Leftover): string =>
 
 /** A rewritten document has the present version, so only the steps of a later one reach it. */
 export function reportLeftover(run: Run, leftover: Leftover): void {
+  if (leftover.kind === 'taken') return
   const { definition, isOfMigrate } = run
   const text = leftover.path.join('.')
   definition.report?.(text, () => {
     const source = isOfMigrate ? ', which migrate passes on' : ''
-    return `the schema of "${definition.name}" has no field "${text}"${source}, and no step drops it, so documents keep it; add version ${definition.version + 1} to migrations, with ${stepFor(run, leftover)}`
+    // Users write the new name until that version comes, and a rename needs it free.
+    const merge =
+      leftover.kind === 'undeclared'
+        ? '. If documents may have the new name by then, merge both fields with deriveFields instead of renaming'
+        : ''
+    return `the schema of "${definition.name}" has no field "${text}"${source}, and no step drops it, so documents keep it; add version ${definition.version + 1} to migrations, with ${stepFor(run, leftover)}${merge}`
   })
 }

@@ -63,7 +63,12 @@ function walk(step: PathStep, value: unknown, depth: number, form: Form): unknow
   if (name === undefined) return resultOf(step, (step as Convert).convert, copyOf(value))
   if (typeof value !== 'object') return value
   const inner = (part: unknown): unknown => walk(step, part, depth + 1, 'value')
-  if (!isRecord(value)) return name === '*' ? mapElements(value, inner) : value
+  if (!isRecord(value)) {
+    if (name === '*') return mapElements(value, inner)
+    if (!hasElement(value, name)) return value
+    const outer = step.path.slice(0, depth).join('.')
+    throw refusal(step, `cannot name one element of a list or a Map; write * for all, or use convertField('${outer}')`)
+  }
   const isLast = depth === step.path.length - 1
   if (isLast && step.kind === 'renameField') return renamed(step, value, name)
   if (name !== '*' && !Object.hasOwn(value, name)) return value
@@ -75,6 +80,11 @@ function walk(step: PathStep, value: unknown, depth: number, form: Form): unknow
   }
   return result
 }
+
+const hasElement = (value: object, name: string): boolean =>
+  value instanceof Map
+    ? [...value.keys()].some(key => key === name || key === Number(name))
+    : isArray(value) && name !== 'length' && Object.hasOwn(value, name)
 
 function mapElements(value: object, map: (element: unknown) => unknown): unknown {
   if (isArray(value)) return value.map(element => map(element))
@@ -169,5 +179,5 @@ const refusal = (step: FieldStep, why: string) => invalid(`${textOf(step)} ${why
 const taken = (step: FieldStep, name: string) =>
   refusal(
     step,
-    `finds "${name}" taken; drop or rename that field in an earlier step, or make it an input of deriveFields`,
+    `finds "${name}" taken; to keep its value, make it an input of deriveFields, or rename it in an earlier step; otherwise drop it there`,
   )

@@ -10,7 +10,6 @@ import { invalid, isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, withoutUndefined } from '../format/values.ts'
 import { upgradedOutput } from '../revision/revision.ts'
-import { madeUpName } from '../revision/unknown-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fallbacksIn, mayFallBack } from '../schema/fallbacks.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
@@ -25,7 +24,7 @@ import { finalPathOf, lackIn, targetsOf } from './targets.ts'
  * @throws VALIDATION, and what the schema throws.
  */
 export function* stepped(definition: Definition, from: number, fields: Fields, start: unknown): Steps<Fields> {
-  const { steps, strays, mayPassLeftovers } = planOf(definition, from)
+  const { steps, strays } = planOf(definition, from)
   const isOfMigrate = start !== fields
   // `migrate` may return an instance of a class.
   const first = isRecord(start) ? start : { ...(start as Fields) }
@@ -48,7 +47,7 @@ export function* stepped(definition: Definition, from: number, fields: Fields, s
     throw new HarmonyError('VALIDATION', `${error.message}. ${adviceFor(run, leftover)}`, { issues: error.issues })
   }
   // The usual case: the schema has at most filled in defaults.
-  if (!mayPassLeftovers && isWithin(given, made)) return withoutUndefined(made)
+  if (!fieldsOf(definition).passesUndeclared && isWithin(given, made)) return withoutUndefined(made)
   // A wrong step makes an object or a list invalid, and its fallback would replace all of it.
   for (const { path } of mayFallBack(definition.schema) ? yield* fallbacksIn(definition.schema, given) : []) {
     const leftover = leftoversIn(run, given).find(
@@ -76,8 +75,6 @@ interface Plan {
   readonly steps: readonly FieldStep[]
   /** By derivation, its inputs that no later step removes, and that the schema lacks. */
   readonly strays: ReadonlyMap<FieldStep, readonly string[]>
-  /** Whether the schema's output may have a leftover that is to be reported. */
-  readonly mayPassLeftovers: boolean
 }
 
 /** By `migrations`, which all copies of a definition share, and then by version. */
@@ -89,14 +86,12 @@ function planOf(definition: Definition, from: number): Plan {
   const steps = stepsAfter(definition, from)
   const isLacking = (path: StepPath | undefined) => path !== undefined && lackIn(definition, path) !== undefined
   const strays = new Map<FieldStep, readonly string[]>()
-  let mayPassLeftovers = fieldsOf(definition).passesUndeclared
   for (const [i, step] of steps.entries()) {
-    if (step.kind === 'deriveFields') {
-      const names = step.inputs.filter(name => isLacking(finalPathOf([name], steps.slice(i))))
-      if (names.length > 0) strays.set(step, names)
-    } else if (step.kind !== 'convertField') mayPassLeftovers ||= !isLacking([...step.path.slice(0, -1), madeUpName])
+    if (step.kind !== 'deriveFields') continue
+    const names = step.inputs.filter(name => isLacking(finalPathOf([name], steps.slice(i))))
+    if (names.length > 0) strays.set(step, names)
   }
-  const plan = { steps, strays, mayPassLeftovers }
+  const plan = { steps, strays }
   plans.set(definition.migrations, (known ?? new Map()).set(from, plan))
   return plan
 }

@@ -97,6 +97,24 @@ it.each([
   expect(() => open({ migrations: { 2: [step] } })).toThrow(refusal(message))
 })
 
+describe('an input that its own version has removed', () => {
+  const derive = deriveFields(['old'], ['name'], none)
+
+  it.each([dropField('old'), renameField('old', 'any')])('is refused: %#', removal => {
+    expect(() => open({ migrations: { 2: [removal, derive] } })).toThrow(refusal('reads "old" after'))
+  })
+
+  it.each([
+    { 2: [dropField('old')], 3: [derive] },
+    { 2: [dropField('old.part'), derive] },
+    { 2: [dropField('old'), renameField('other', 'old'), derive, dropField('old')] },
+    { 2: [dropField('old'), deriveFields([], ['old'], none), derive, dropField('old')] },
+    { 2: [dropField('name'), deriveFields(['name'], ['name'], none)] },
+  ])('is taken if it may be there, or is an output: %#', migrations => {
+    expect(() => open({ migrations })).not.toThrow()
+  })
+})
+
 describe.each(Object.entries(schemas))('the targets in a schema of %s', (_, schema) => {
   it.each([
     [[renameField('title', 'nmae')], 'write "name" for "nmae"'],

@@ -175,6 +175,21 @@ describe('K24', () => {
     })
   })
 
+  it.each([
+    ['a position', [1, 2], convertField('in.0', n => n * 100)],
+    ['a position on the way', [{ n: 1 }], renameField('in.0.n', 'm')],
+    ['a key of a Map', new Map([['k', 1]]), convertField('in.k', n => n * 100)],
+  ])('a step that names %s fails, and does not skip the value', async (_, value, step) => {
+    await expect(stepped({ in: value }, anything, { 2: [step] })).rejects.toMatchObject(failure("convertField('in')"))
+  })
+
+  it('a list or a Map without the named entry is of another variant', async () => {
+    const row = { all: [[1], new Map([['k', 1]]), { length: 1, 1: 1 }] }
+    expect(await stepped(row, anything, { 2: [dropField('all.*.length'), dropField('all.*.1')] })).toEqual({
+      all: [[1], new Map([['k', 1]]), {}],
+    })
+  })
+
   it('K12: a drawn default is stored as it was read', async () => {
     await store({ id: 'a', title: 'x' })
     const rows = open(z.object({ id, name: text, tag: z.number().default(Math.random) }), {
@@ -266,7 +281,7 @@ describe('K25', () => {
       expect(errors).toEqual(
         paths.map(
           path =>
-            `the schema of "rows" has no field "${path}", and no step drops it, so documents keep it; add version 3 to migrations, with dropField('${path}') or renameField('${path}', …)`,
+            `the schema of "rows" has no field "${path}", and no step drops it, so documents keep it; add version 3 to migrations, with dropField('${path}') or renameField('${path}', …). If documents may have the new name by then, merge both fields with deriveFields instead of renaming`,
         ),
       )
       await rows.update('a', { n: 2 })
@@ -291,6 +306,12 @@ describe('K25', () => {
 
   it.each(Object.entries(loose))('loose %s: other fields are no mistake', async (_, schema) => {
     expect({ id: 'a', ...(await stepped(row, schema, { 2: [] })) }).toEqual(row)
+    expect(errors).toEqual([])
+  })
+
+  it('a field of a loose schema is no mistake if it is spelt like an absent source', async () => {
+    const steps = [dropField('note'), renameField('phone', 'tel')]
+    expect(await stepped({ date: 1, phone2: 2 }, anything, { 2: steps })).toEqual({ date: 1, phone2: 2 })
     expect(errors).toEqual([])
   })
 
@@ -350,24 +371,37 @@ describe('K25', () => {
     const [wrong, right] = [renameField('titel', 'name'), renameField('title', 'name')]
     const advice = "renameField('title', 'name'), since renameField('titel', 'name') looks misspelt"
 
-    it('of a rename to a required field fails until it is corrected', async () => {
-      const schema = z.object({ id, name: text })
-      await expect(stepped({ title: 'x' }, schema, { 2: [wrong] })).rejects.toMatchObject(failure(advice))
-      await expect.poll(catalog).toMatchObject({ rewrittenTo: 2 })
-      expect(await open(schema, { 2: [right] }).get('a')).toEqual({ id: 'a', name: 'x' })
-      await rewritten(2)
-    })
-
     it.each([z.object, z.looseObject])(
-      'of a rename to an optional field is mended by the next version: %#',
+      'of a rename to a required field fails until it is corrected: %#',
       async object => {
-        const schema = object({ id, name: text.optional() })
-        expect(await stepped({ title: 'x' }, schema, { 2: [wrong] })).toEqual({ title: 'x' })
+        const schema = object({ id, name: text })
+        await expect(stepped({ title: 'x' }, schema, { 2: [wrong] })).rejects.toMatchObject(failure(advice))
+        await expect.poll(catalog).toMatchObject({ rewrittenTo: 2 })
+        expect(await open(schema, { 2: [right] }).get('a')).toEqual({ id: 'a', name: 'x' })
         await rewritten(2)
-        expect(errors).toEqual([expect.stringContaining(`add version 3 to migrations, with ${advice}`)])
-        expect(await open(schema, { 2: [wrong], 3: [right] }).get('a')).toEqual({ id: 'a', name: 'x' })
       },
     )
+
+    it('of a rename to an optional field is mended by the next version', async () => {
+      const schema = z.object({ id, name: text.optional() })
+      expect(await stepped({ title: 'x' }, schema, { 2: [wrong] })).toEqual({ title: 'x' })
+      await rewritten(2)
+      expect(errors).toEqual([expect.stringContaining(`add version 3 to migrations, with ${advice}`)])
+      expect(await open(schema, { 2: [wrong], 3: [right] }).get('a')).toEqual({ id: 'a', name: 'x' })
+    })
+
+    it('is mended by a merge if the new name is in use by then', async () => {
+      const schema = z.object({ id, name: text.optional() })
+      await stepped({ title: 'x' }, schema, { 2: [wrong] })
+      await open(schema, { 2: [wrong] }).insert({ id: 'b', name: 'y' })
+      await rewritten(2)
+      expect(errors).toEqual([expect.stringContaining('merge both fields with deriveFields')])
+      const merge = deriveFields(['title', 'name'], ['name'], ({ title, name }) => ({ name: name ?? title }))
+      expect(await open(schema, { 2: [wrong], 3: [merge, dropField('title')] }).find()).toEqual([
+        { id: 'a', name: 'x' },
+        { id: 'b', name: 'y' },
+      ])
+    })
 
     it('does not let a fallback replace a list', async () => {
       const schema = z.object({ id, list: z.array(z.object({ name: text })).catch([]) })
