@@ -18,6 +18,8 @@ const live = 'src/live/live-page.ts'
 /** Each of these parts, and those that no page loads without it. */
 const families: Readonly<Record<string, readonly string[]>> = {
   'src/collections/layer.ts': [
+    'src/collections/drafted/carried-edit.ts',
+    'src/collections/migrations/stepped-document.ts',
     'src/collections/drafted/over-migrate.ts',
     'src/collections/transfer/merge.ts',
     'src/sync/replica/own-merge.ts',

@@ -14,9 +14,12 @@
  */
 
 import { encodeText } from '../../src/base/text.ts'
-import { provideOverMigrate } from '../../src/collections/drafted/loaded.ts'
+import { carriedEdit } from '../../src/collections/drafted/carried-edit.ts'
+import { lazyCarriedEdit, lazyOverMigrate } from '../../src/collections/drafted/loaded.ts'
 import { overMigrate } from '../../src/collections/drafted/over-migrate.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
+import { lazyStepped } from '../../src/collections/migrations/migrated-document.ts'
+import { stepped } from '../../src/collections/migrations/stepped-document.ts'
 import { provideTextRules } from '../../src/collections/words/loaded.ts'
 import { textRules } from '../../src/collections/words/text-rules.ts'
 import type { DerivesBits } from '../../src/database/encryption.ts'
@@ -368,7 +371,9 @@ export class SimulatedCluster {
   constructor(seed: number | string, { trace, ...options }: ClusterOptions = {}) {
     // An import would take real time, and the run would not repeat.
     provideTextRules(textRules)
-    provideOverMigrate(overMigrate)
+    lazyStepped.loaded = stepped
+    lazyCarriedEdit.loaded = carriedEdit
+    lazyOverMigrate.loaded = overMigrate
     this.world = new World(seed, options)
     this.world.trace = trace
   }

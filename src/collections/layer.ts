@@ -9,7 +9,7 @@ import { DocumentCollection } from './collection.ts'
 import { draftedArgument } from './drafted/argument.ts'
 import { AuthorFields } from './drafted/author-fields.ts'
 import { draftDocuments } from './drafted/documents.ts'
-import { preloadOverMigrate } from './drafted/loaded.ts'
+import { preloadMigrations } from './drafted/loaded.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
@@ -90,8 +90,8 @@ export function layerOf<C extends CollectionDefinitions>(
         return definition && targetOf(definition, recent, ...draft)
       }
     },
-    async load(hasDrafts) {
-      await Promise.all([loadTextRules(...declared), hasDrafts && preloadOverMigrate(declared)])
+    async load(hasDrafts = false) {
+      await Promise.all([loadTextRules(...declared), preloadMigrations(declared, hasDrafts)])
     },
     in(access) {
       const definitions: readonly Definition[] = declared.map(one => ({

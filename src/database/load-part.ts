@@ -54,3 +54,26 @@ export function partOf<T extends object>(load: () => Promise<T>, name: keyof T &
     return loading
   }
 }
+
+/** One export of such a part. Once it is there, its callers need not wait. */
+export interface LazyExport<T> {
+  /** Simulations set this themselves, because an import takes real time. */
+  loaded: T | undefined
+  /** @throws TIMEOUT if the script cannot be loaded. */
+  load(): Promise<T>
+  /** Undefined if there is nothing to wait for. @throws As `load`. */
+  preload(): Promise<T> | undefined
+}
+
+export function lazyExport<T extends object, N extends keyof T & string>(
+  load: () => Promise<T>,
+  name: N,
+): LazyExport<T[N]> {
+  const part = partOf(load, name)
+  const lazy: LazyExport<T[N]> = {
+    loaded: undefined,
+    load: async () => (lazy.loaded ??= (await part())[name]),
+    preload: () => (lazy.loaded === undefined ? lazy.load() : undefined),
+  }
+  return lazy
+}

@@ -11,11 +11,21 @@ export const all = new Set([...imported, ...opened])
 const withLive = filesOf('src/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
-  'a page that imports the package': { budgetKiB: 6, part: sizeOf(imported) },
+  'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 96, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 352, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 102, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 108, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
+  'steps of migrations': {
+    budgetKiB: 12,
+    part: sizeOf(
+      new Set([
+        ...filesOf('src/collections/migrations/stepped-document.ts'),
+        ...filesOf('src/collections/drafted/carried-edit.ts'),
+      ]),
+      filesOf('src/collections/layer.ts'),
+    ),
+  },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   drafts: { budgetKiB: 56, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },

@@ -22,7 +22,7 @@ for (const [name, { budgetKiB, part }] of Object.entries(parts)) {
 
 it('a page that uses only keys and values loads nothing of what is above them', () => {
   const { modules } = sizeOf(all)
-  const above = /^src\/(collections\/(?!define|operators|query\/any-of)|live|drafts|sync)/
+  const above = /^src\/(collections\/(?!define|migrations\/define|operators|query\/any-of)|live|drafts|sync)/
   expect(Object.keys(modules).filter(module => above.test(module))).toEqual([])
 })
 

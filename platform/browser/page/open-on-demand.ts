@@ -140,6 +140,7 @@ function requestParts(options: OpenOptions): void {
   const hasDrafts = mutators || offline || 'host' in Object(cluster)
   const declared: Declared[] = Object.values(Object(collections)).map(Object)
   const indexes = declared.flatMap(one => Object.values(Object(one.indexes)).map(Object))
+  const hasSteps = declared.some(one => one.migrations)
   void Promise.allSettled([
     (collections || hasDrafts) && import('../../../src/live/live-page.ts'),
     collections && import('../../../src/collections/layer.ts'),
@@ -148,6 +149,8 @@ function requestParts(options: OpenOptions): void {
     hasDrafts && import('./drafts.ts'),
     hasDrafts && isClient(options) && import('./guest-drafts.ts'),
     hasDrafts && encryptionKey && import('./encryption.ts'),
+    hasSteps && import('../../../src/collections/migrations/stepped-document.ts'),
+    hasSteps && hasDrafts && import('../../../src/collections/drafted/carried-edit.ts'),
     hasDrafts && declared.some(lacksSteps) && import('../../../src/collections/drafted/over-migrate.ts'),
     (jobs || actions) && import('../../../src/timers/open-timers.ts'),
   ])

@@ -12,7 +12,7 @@ import { stepsStartAt } from '../migrations/steps.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
 import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { loadOverMigrate } from './loaded.ts'
+import { lazyOverMigrate } from './loaded.ts'
 
 /** A guest chooses the argument, and each of these fields is looked up in all collections. */
 const strippedMax = 256
@@ -95,7 +95,7 @@ export class AuthorFields implements AuthorCheck {
     for (const input of inputs) assertNoFormerField(input, declared)
     const beforeSteps = inputs.filter(({ from, definition }) => from < stepsStartAt(definition))
     if (declared === undefined || beforeSteps.length === 0) return undefined
-    return loadOverMigrate().then(({ assertOldInputs }) => assertOldInputs(beforeSteps, declared))
+    return lazyOverMigrate.load().then(({ assertOldInputs }) => assertOldInputs(beforeSteps, declared))
   }
 
   private note(input: Omit<OldInput, 'from'>): void {

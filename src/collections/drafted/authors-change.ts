@@ -16,7 +16,7 @@ import { isPatch, mapChange, merged, refusal } from '../schema/operators.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { type Left, namesFor, type Variant } from './names.ts'
 import { withFillings } from './output.ts'
-import { type Parsing, parsedBy } from './parsing.ts'
+import { fieldsWithValues, type Parsing, parsedBy } from './parsing.ts'
 import { doubtBy } from './previewed.ts'
 import { assertNotRefused } from './refusals.ts'
 import { filterFields, mapAt } from './step-places.ts'
@@ -117,13 +117,6 @@ function keptTags(left: readonly Left[], { fields, steps }: OldDraft, current: F
   const carried = steps.reduce<unknown>((one, step) => (step.kind === 'deriveFields' ? one : walked(step, one)), given)
   const [[name, value] = []] = Object.entries(carried as Fields)
   return name !== undefined && isSame(value, fieldOf(current, name)) ? given : {}
-}
-
-/** The fields with a value or a removal. What an operator does needs no schema of the author. */
-export function fieldsWithValues(change: Fields): string[] {
-  const names = new Set<string>()
-  mapChange(change, (value, place) => isOperator(value) || names.add(place[0]!))
-  return [...names]
 }
 
 /** The change as the author's schema stores it, and the fields for which that is not known. */

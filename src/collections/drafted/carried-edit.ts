@@ -3,10 +3,10 @@
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { isArray } from '../../core-ports/options.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
-import { fieldOf, isRecord, withoutFieldAt } from '../format/values.ts'
+import { fieldOf, withoutFieldAt } from '../format/values.ts'
 import { migrated } from '../migrations/migrated-document.ts'
 import { picked } from '../migrations/run-steps.ts'
-import { stepsAfter, stepsStartAt } from '../migrations/steps.ts'
+import { stepsAfter } from '../migrations/steps.ts'
 import type { Run } from '../revision/changed-document.ts'
 import { agree } from '../revision/list-pairs.ts'
 import { upgraded } from '../revision/revision.ts'
@@ -17,13 +17,9 @@ import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, type Soon, type Steps } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { type Edit, replacedOf, updateOf } from '../write/edits.ts'
-import { type AuthorsChange, authorsChange, fieldsWithValues, type OldDraft } from './authors-change.ts'
+import { type AuthorsChange, authorsChange, type OldDraft } from './authors-change.ts'
 import { carried } from './carry.ts'
 import { defaultsAt } from './names.ts'
-
-/** Whether steps lead from this version of a draft to the present one. */
-export const isCarried = (definition: Definition, from: unknown): boolean =>
-  typeof from === 'number' && from < definition.version && from >= stepsStartAt(definition)
 
 /** Makes the edit for an update of the present version. */
 type Present = (definition: Definition, argument: Fields, run: Run) => Soon<Edit>
@@ -56,12 +52,6 @@ export function carriedEdit(definition: Definition, write: 'put' | 'update', arg
     return yield* awaited(edit.decide(withoutRemoved(definition, draft, after, current)))
   }
   return { id: encodeId(id, key), kind: write, decide: current => carriedOut(deciding(current)) }
-}
-
-/** Whether a base, or the `made` beside it, can tell what the author's schema stores. */
-export function usesBase(argument: unknown): boolean {
-  const change = fieldOf(argument, 'change')
-  return fieldOf(argument, 'parsing') === undefined && isRecord(change) && fieldsWithValues(change).length > 0
 }
 
 function notCarried({ name }: Definition, from: number, cause: unknown): HarmonyError {

@@ -4,12 +4,14 @@
  * D39  Carrying a write and applying it to the migrated document equals applying it first and
  *      migrating then, or the write is refused. No step reads the values of a base.
  */
+
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
 import { isSame, withoutUndefined } from '../format/values.ts'
-import { assertFree, outputsOf, picked, textOf, walked } from '../migrations/run-steps.ts'
+import { assertFree, outputsOf, picked, walked } from '../migrations/run-steps.ts'
 import type { Derive, FieldStep, PathStep } from '../migrations/steps.ts'
+import { textOf } from '../migrations/steps.ts'
 import { changedDocument } from '../revision/changed-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { applied } from '../schema/operators.ts'

@@ -9,7 +9,7 @@ import type { Fields } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
 import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
 import { migrated } from '../migrations/migrated-document.ts'
-import { stepsStartAt } from '../migrations/steps.ts'
+import { isCarried, stepsStartAt } from '../migrations/steps.ts'
 import type { Run } from '../revision/changed-document.ts'
 import { type DeclaredNames, declaredNames, namesIn, withFieldsOf } from '../revision/declared-names.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
@@ -21,11 +21,11 @@ import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
-import { carriedEdit, isCarried, usesBase } from './carried-edit.ts'
-import { loadOverMigrate } from './loaded.ts'
+import { lazyCarriedEdit, lazyOverMigrate } from './loaded.ts'
 import { namesFor, namesOfDraft, tagsAgainst, withoutLeft } from './names.ts'
 import { eitherOf } from './or-insert.ts'
 import { withFillings } from './output.ts'
+import { usesBase } from './parsing.ts'
 import { doubtBy } from './previewed.ts'
 import { assertNotRefused } from './refusals.ts'
 
@@ -66,8 +66,12 @@ export function draftedEdit(
     if (from === version) return insertedOf(definition, fields)
     return migrated(fields, from, definition).then(document => insertedOf(definition, document))
   }
-  if (isCarried(definition, from))
+  if (isCarried(definition, from)) {
+    const carriedEdit = lazyCarriedEdit.loaded
+    if (carriedEdit === undefined)
+      return lazyCarriedEdit.load().then(() => draftedEdit(definition, write, packed, defaults))
     return carriedEdit(definition, write, update, (quiet, one, run) => draftedEdit(quiet, 'update', one, defaults, run))
+  }
   const editOf = (given: Fields, run?: Run, ofRun = defaults): Edit =>
     write === 'put' ? replacedOf(definition, given) : updateOf(definition, id, given, ofRun, { ...run, ...carried })
   const edit = editOf(fields)
@@ -96,7 +100,7 @@ export function draftedEdit(
     over(plain, async (current, stored) => {
       // Only a patched field is certain to be the same in both versions.
       const isKept = (place: Place, field: string) => place.length > 0 && isDeclared(current, place, field)
-      const { afterOldDraft } = await loadOverMigrate()
+      const { afterOldDraft } = await lazyOverMigrate.load()
       return afterOldDraft(
         definition,
         {

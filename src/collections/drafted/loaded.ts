@@ -1,22 +1,22 @@
 /**
- * Loads `legacy/`, but only for an app with a version that has no steps. A page does that while it
- * opens, because it may be offline when it meets a draft of such a version.
+ * The code for migrations is loaded only by an app that needs it. A page does that while it opens,
+ * because it may be offline when it meets a document or a draft of an older version.
  */
-import { partOf } from '../../database/load-part.ts'
+import { lazyExport } from '../../database/load-part.ts'
+import { lazyStepped } from '../migrations/migrated-document.ts'
 import { stepsStartAt, type Versions } from '../migrations/steps.ts'
-import type { overMigrate } from './over-migrate.ts'
 
-const load = partOf(() => import('./over-migrate.ts'), 'overMigrate')
-let loaded: typeof overMigrate | undefined
+export const lazyCarriedEdit = lazyExport(() => import('./carried-edit.ts'), 'carriedEdit')
+export const lazyOverMigrate = lazyExport(() => import('./over-migrate.ts'), 'overMigrate')
 
-/** For simulations, which import it themselves because they cannot wait. */
-export function provideOverMigrate(part: typeof overMigrate): void {
-  loaded = part
+/** Undefined if there is nothing to wait for. @throws TIMEOUT if a script cannot be loaded. */
+export function preloadMigrations(collections: readonly Versions[], hasDrafts: boolean): Promise<unknown> | undefined {
+  const hasSteps = collections.some(({ migrations }) => migrations.length > 0)
+  const lacksSteps = collections.some(one => stepsStartAt(one) > 1)
+  const loading = [
+    hasSteps && lazyStepped.preload(),
+    hasDrafts && hasSteps && lazyCarriedEdit.preload(),
+    hasDrafts && lacksSteps && lazyOverMigrate.preload(),
+  ].filter(Boolean)
+  return loading.length === 0 ? undefined : Promise.all(loading)
 }
-
-/** @throws TIMEOUT if the script cannot be loaded. */
-export const loadOverMigrate = async (): Promise<typeof overMigrate> => (loaded ??= (await load()).overMigrate)
-
-/** Undefined if there is nothing to wait for. @throws As `loadOverMigrate`. */
-export const preloadOverMigrate = (collections: readonly Versions[]): Promise<unknown> | undefined =>
-  loaded === undefined && collections.some(one => stepsStartAt(one) > 1) ? loadOverMigrate() : undefined

@@ -5,7 +5,7 @@
  */
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
-import { encoded, isSame, type Path } from '../format/values.ts'
+import { encoded, fieldOf, isRecord, isSame, type Path } from '../format/values.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { mayFallBack } from '../schema/fallbacks.ts'
@@ -82,4 +82,17 @@ export function parsedBy(parsing: unknown, change: Fields): Fields {
   return mapChange(kept, (value, place) =>
     values.has(JSON.stringify(place)) ? values.get(JSON.stringify(place)) : value,
   )
+}
+
+/** The fields with a value or a removal. What an operator does needs no schema of the author. */
+export function fieldsWithValues(change: Fields): string[] {
+  const names = new Set<string>()
+  mapChange(change, (value, place) => isOperator(value) || names.add(place[0]!))
+  return [...names]
+}
+
+/** Whether a base, or the `made` beside it, can tell what the author's schema stores. */
+export function usesBase(argument: unknown): boolean {
+  const change = fieldOf(argument, 'change')
+  return fieldOf(argument, 'parsing') === undefined && isRecord(change) && fieldsWithValues(change).length > 0
 }

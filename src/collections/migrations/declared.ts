@@ -1,11 +1,19 @@
 /** Checks the option `migrations`, and the options that it has to agree with. */
+
 import type { CollectionDefinition } from '../../api/collection-types.ts'
 import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
 import { fieldOf, isRecord } from '../format/values.ts'
 import type { NamedSchema } from '../schema/validation.ts'
 import type { GivenStep } from './define.ts'
-import { textOf } from './run-steps.ts'
-import { type FieldStep, type Migration, type StepPath, stepsAfter, stepsStartAt, type Versions } from './steps.ts'
+import {
+  type FieldStep,
+  type Migration,
+  type StepPath,
+  stepsAfter,
+  stepsStartAt,
+  textOf,
+  type Versions,
+} from './steps.ts'
 import { finalPathOf, lackIn, nearPathIn, targetsOf } from './targets.ts'
 
 interface Declared extends NamedSchema, Versions {

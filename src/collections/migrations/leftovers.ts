@@ -5,6 +5,7 @@
  * K25  With steps, no field vanishes without `dropField`. A leftover is kept as unknown (K6), and
  *      is reported. If the schema refuses the document, that stays as it is stored.
  */
+
 import { nearestName } from '../../core-ports/option-names.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
@@ -13,8 +14,8 @@ import { originsOf, partnersOf } from '../revision/list-pairs.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import type { Shape } from '../schema/field-types.ts'
-import { textOf } from './run-steps.ts'
 import type { FieldStep, StepPath } from './steps.ts'
+import { textOf } from './steps.ts'
 import { lackIn } from './targets.ts'
 
 /** The migration of one document. */

@@ -4,14 +4,17 @@ import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { shown } from '../../core-ports/options.ts'
 import { noteCollection } from '../../database/equal-results.ts'
+import { lazyExport } from '../../database/load-part.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { isOutdated, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { copyOf } from '../format/values.ts'
 import { upgraded } from '../revision/revision.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { carriedOut, invalidDocument } from '../schema/validation.ts'
-import { stepped } from './stepped-document.ts'
 import { stepsStartAt } from './steps.ts'
+
+/** Only an app with steps loads them. */
+export const lazyStepped = lazyExport(() => import('./stepped-document.ts'), 'stepped')
 
 /**
  * Decodes a document as the app knows it. Returns a promise only if it has to be migrated.
@@ -52,7 +55,7 @@ export async function migrated(fields: Fields, from: number, definition: Definit
     const document = await carriedOut(
       definition.migrations.length === 0
         ? upgraded(definition, fields, start)
-        : stepped(definition, from, fields, start),
+        : (lazyStepped.loaded ?? (await lazyStepped.load()))(definition, from, fields, start),
     )
     // The document keeps its key, so under another id no read would find it.
     if (equalBytes(encodeId(document[key], key), encodeId(fields[key], key))) return document

@@ -2,12 +2,14 @@
  * What a step makes of a document. A change of a pending write takes the same walk, with its
  * operators and its removed fields, so the two cannot disagree.
  */
+
 import { HarmonyError, messageOf } from '../../base/errors.ts'
 import { isOperator, type Operator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame } from '../format/values.ts'
 import type { Convert, Derive, FieldStep, PathStep, Rename } from './steps.ts'
+import { textOf } from './steps.ts'
 
 /**
  * Returns a document after these steps. They share one copy of its top level, in which `undefined`
@@ -164,14 +166,6 @@ export const picked = (fields: unknown, names: readonly string[]): Fields =>
 export function assertFree(step: Derive, fields: Fields): void {
   const name = step.outputs.find(one => Object.hasOwn(fields, one) && !step.inputs.includes(one))
   if (name !== undefined) throw taken(step, name)
-}
-
-/** A step as the app has written it, without its function. */
-export function textOf(step: FieldStep): string {
-  const quoted = (text: string): string => `'${text}'`
-  if (step.kind === 'deriveFields')
-    return `deriveFields([${step.inputs.map(quoted).join(', ')}], [${step.outputs.map(quoted).join(', ')}])`
-  return `${step.kind}(${[step.path.join('.'), ...(step.kind === 'renameField' ? [step.to] : [])].map(quoted).join(', ')})`
 }
 
 const refusal = (step: FieldStep, why: string) => invalid(`${textOf(step)} ${why}`)

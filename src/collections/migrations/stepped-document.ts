@@ -4,6 +4,7 @@
  * K24  Each step runs once, on stored values, and yields stored values. So no transform of the
  *      schema repeats on them (K8), and a skipped release changes no result.
  */
+
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { nearestName } from '../../core-ports/option-names.ts'
 import { invalid, isArray } from '../../core-ports/options.ts'
@@ -15,8 +16,8 @@ import { fallbacksIn, mayFallBack } from '../schema/fallbacks.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { awaited, type Steps, validatedSoon } from '../schema/validation.ts'
 import { adviceFor, leftoversIn, type Run, reportLeftover, withLeftovers } from './leftovers.ts'
-import { afterSteps, textOf } from './run-steps.ts'
-import { type FieldStep, type StepPath, stepsAfter } from './steps.ts'
+import { afterSteps } from './run-steps.ts'
+import { type FieldStep, type StepPath, stepsAfter, textOf } from './steps.ts'
 import { finalPathOf, lackIn, targetsOf } from './targets.ts'
 
 /**

@@ -51,3 +51,15 @@ export const stepsStartAt = ({ version, migrations }: Versions): number => versi
 
 export const stepsAfter = ({ migrations }: Versions, from: number): readonly FieldStep[] =>
   migrations.filter(({ version }) => version > from).flatMap(({ steps }) => steps)
+
+/** Whether steps lead from this version of a draft to the present one. */
+export const isCarried = (versions: Versions, from: unknown): boolean =>
+  typeof from === 'number' && from < versions.version && from >= stepsStartAt(versions)
+
+/** A step as the app has written it, without its function. */
+export function textOf(step: FieldStep): string {
+  const quoted = (text: string): string => `'${text}'`
+  if (step.kind === 'deriveFields')
+    return `deriveFields([${step.inputs.map(quoted).join(', ')}], [${step.outputs.map(quoted).join(', ')}])`
+  return `${step.kind}(${[step.path.join('.'), ...(step.kind === 'renameField' ? [step.to] : [])].map(quoted).join(', ')})`
+}

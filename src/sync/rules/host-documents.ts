@@ -7,7 +7,7 @@
 
 import type { CollectionDefinitions } from '../../api/types.ts'
 import { isHarmonyError } from '../../base/errors.ts'
-import { preloadOverMigrate } from '../../collections/drafted/loaded.ts'
+import { preloadMigrations } from '../../collections/drafted/loaded.ts'
 import {
   type Catalog,
   collectionIn,
@@ -77,7 +77,7 @@ export class HostDocuments {
    */
   async load(): Promise<void> {
     // Not within the time limit of a draft, or after a deployment has replaced the script.
-    const loading = preloadOverMigrate(this.definitions)
+    const loading = preloadMigrations(this.definitions, true)
     if (loading !== undefined) await loading
     const { timeline } = this.memory
     const readIn = timeline()
