@@ -240,6 +240,15 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       expect(await (await open(second(), { key: 1 })).send()).toEqual(['ok'])
     })
   } else {
+    const forgetful = release(declaring('title price'), { migrations: { 2: [] } })
+    story('K15 the refusal for a forgotten dropField names that step', forgetful, async ({ open }) => {
+      const { db, allow } = await open(first)
+      allow()
+      const draft = db.draft.rows.insert({ id: 1, seen: true })
+      expect(await codeOf(draft)).toBe('VALIDATION')
+      expect(draft.reason).toMatch(/seen: .*dropField/)
+    })
+
     story('D38 a host judges the drafts of a page that is not updated', second('count'), async ({ open }) => {
       const { db, allow } = await open(first)
       allow()

@@ -67,7 +67,7 @@ export function* acceptedOutput(definition: Definition, sent: Fields, before: Fi
 
 export const unknownToHost = (path: Path): Issue => ({
   message:
-    "is not in the schema of the host; update the host, or reload the page; if the field was removed, raise the collection's version",
+    "is not in the schema of the host; update the host, or reload the page; if the field was removed, raise the collection's version, with the step dropField",
   path,
 })
 
