@@ -7,7 +7,7 @@ import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
-import { walked } from '../migrations/run-steps.ts'
+import { picked, walked } from '../migrations/run-steps.ts'
 import type { FieldStep } from '../migrations/steps.ts'
 import type { DeclaredNames, NamesAt } from '../revision/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -56,16 +56,18 @@ export function authorsChange(definition: Definition, draft: OldDraft, current: 
   const stored = { ...steps.reduceRight(undone, current), ...keptTags(left, draft, current) }
   const tagged = merged(stored, fields)
   assertNotRefused(definition, notes['refused'], tagged)
-  const author = namesFor(notes, tagged)
-  const declared = author([])?.has(definition.key) ? [...author([])!] : undefined
   const { change: parsed, ...doubts } = asStored(draft, notes)
+  const author = namesFor(withNamesOfBase(definition, notes, doubts.unproven), tagged)
+  const declared = author([])?.has(definition.key) ? [...author([])!] : undefined
   // A put gives the fields of other variants too, unless a newer release has stored one.
   const lacking = left.flatMap(([place, , names]) =>
     place.length > 0 ? [] : names.filter(one => (fieldOf(stored, one) ?? null) === null),
   )
+  const entries =
+    write === 'put' ? entriesOf(definition, steps, current).filter(name => Object.hasOwn(stored, name)) : []
   const given =
     write === 'put'
-      ? { ...removalsOf(declared ?? Object.keys(stored)), ...removalsOf(lacking), ...parsed }
+      ? { ...removalsOf([...(declared ?? Object.keys(stored)), ...lacking, ...entries]), ...parsed }
       : withoutUndeclared(definition, parsed, place => declared && author(place), 'variants' in notes)
   const isWanted = (place: Place, name: string): boolean => place.length === 0 || author(place)?.has(name) !== false
   const change = withLeft(left, stored, withFillings(notes['filled'], stored, given, isWanted))
@@ -91,6 +93,25 @@ export function authorsChange(definition: Definition, draft: OldDraft, current: 
 const listIn = <T>(note: unknown): readonly T[] => (isArray(note) ? (note as T[]) : [])
 
 const removalsOf = (names: readonly unknown[]): Fields => Object.fromEntries(names.map(name => [name, undefined]))
+
+/** The former names of the fields that a loose schema takes undeclared. Each put replaces those. */
+function entriesOf(definition: Definition, steps: readonly FieldStep[], current: Fields): string[] {
+  const tree = fieldsOf(definition)
+  const variants = tree.fitting(tree.root, current)
+  if (variants.length === 0 || variants.some(({ others }) => others !== 'takes')) return []
+  const isEntry = (name: string): boolean => variants.every(({ fields = {} }) => !Object.hasOwn(fields, name))
+  const renames = steps.filter(({ kind }) => kind === 'renameField')
+  return Object.keys(renames.reduceRight(undone, picked(current, Object.keys(current).filter(isEntry))))
+}
+
+/**
+ * Release 0.5 has recorded only the names of the variant that its page had seen. Its schema has
+ * also kept the fields that the base shows to be output.
+ */
+function withNamesOfBase(definition: Definition, notes: DeclaredNames, kept: ReadonlySet<string>): DeclaredNames {
+  const isOfOneVariant = fieldsOf(definition).root.length > 1 && !('variants' in notes || 'left' in notes)
+  return isOfOneVariant && isArray(notes['[]']) ? { ...notes, '[]': [...new Set([...notes['[]'], ...kept])] } : notes
+}
 
 /** The document in the names before a step. `null` stands for a value that the step has hidden. */
 function undone(document: Fields, step: FieldStep): Fields {

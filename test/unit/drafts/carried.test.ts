@@ -84,6 +84,19 @@ it('D39 a field that no step drops is written, and a derivation reads it', async
   expect(result).toEqual({ document: { id: 'a', first: 'C', last: 'B', name: 'C B' }, reasons: [] })
 })
 
+it('D39 a put removes the entries of a loose schema, and spares a new field', async () => {
+  const result = await carry(
+    releaseOf(z.looseObject({ id, title: z.string() })),
+    releaseOf(
+      z.looseObject({ id, name: z.string(), stars: z.number() }),
+      ...[renameField('title', 'name'), renameField('colour', 'color'), cents],
+    ),
+    { title: 'x', price: 1, colour: 'red', size: 1, stars: 5 },
+    db => db.draft.rows.put({ id: 'a', title: 'y', size: 2 }).kept,
+  )
+  expect(result).toEqual({ document: { id: 'a', name: 'y', size: 2, stars: 5 }, reasons: [] })
+})
+
 it('D39 a value that its author has removed gets the default of a later version', async () => {
   const schemaWith = (colour: z.ZodType) => z.object({ id, colour, look: z.object({ colour }) })
   const result = await carry(
@@ -199,6 +212,18 @@ describe('D39 the argument of a release, or of a guest', () => {
     const base = { id: 'a', price: 9, title: 'other' }
     expect(await run(update({ price: 3 }, { base }))).toEqual({ id: 'a', price: 300 })
     expect(await run(update({ price: '3' }, { base, made: { price: 4 } }))).toEqual({ id: 'a', price: 400 })
+  })
+
+  it('release 0.5 has only the names of the variant that its page has seen', async () => {
+    const variants = [
+      z.object({ id, kind: z.literal('text') }),
+      z.object({ id, kind: z.literal('link'), href: z.string() }),
+    ] as const
+    const [union] = definitionsOf(releaseOf(z.discriminatedUnion('kind', variants), renameField('url', 'href')))
+    const link = { id: 'a', kind: 'link', href: 'old' }
+    const base = { id: 'a', kind: 'link', url: 'old' }
+    const edit = await draftedEdit(union!, 'update', update({ url: 'new' }, { names: { '[]': ['id'] }, base }))
+    expect(await edit.decide(link)).toEqual({ ...link, href: 'new' })
   })
 
   it('a put of release 0.3 has no names', async () => {
