@@ -69,6 +69,11 @@ export interface WriteRule {
    */
   readonly readableReferences?: boolean | readonly string[]
   /**
+   * The rule judges the write as a whole, with `change.all` and `read.after`. It then runs only in
+   * the state before the write. Only with `strict`.
+   */
+  readonly wholeWrite?: boolean
+  /**
    * Returns `true` to allow the change, or the reason against it. What it reads must still be so
    * when the write takes effect; otherwise it runs again. With an async schema, it also runs again
    * after its first look at a sent document, when that has been validated.
@@ -113,6 +118,15 @@ export interface Login {
 export interface Rules {
   /** A positive whole number. Increase it with each change of the rules. */
   readonly version: number
+  /** What you forget then ends in an error, and never in access. Set it in each new app. */
+  readonly strict?: boolean
+  /** The schema of `who.claims`. A token that does not fit is refused. Only with `strict`. */
+  readonly claims?: StandardSchemaV1
+  /**
+   * Admits users without a token: `true`, or the calls that they may make over HTTP. `access` still
+   * decides. Only with `strict`.
+   */
+  readonly visitors?: boolean | readonly string[]
   /**
    * Says what a user is in this room. A `member` has a copy of all data, whatever `read`
    * says. `false` refuses everything. What it reads is watched, as for `read`. Default: `guest`.
@@ -191,6 +205,9 @@ export interface RulesHost {
 
 const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {
   version: 1,
+  strict: 1,
+  claims: 1,
+  visitors: 1,
   access: 1,
   read: 1,
   write: 1,
@@ -206,7 +223,7 @@ const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {
   guests: 1,
   members: 1,
 }
-const writeRuleNames = { prefix: 1, collection: 1, readableReferences: 1, allow: 1 } as const
+const writeRuleNames = { prefix: 1, collection: 1, readableReferences: 1, wholeWrite: 1, allow: 1 } as const
 /** Reserved names: they are the prefixes of the ids of guests without a login. */
 const takenNames = ['visitor', 'invite', 'token', 'member']
 const keyAddress = /^https:|^http:\/\/(localhost|127\.0\.0\.1|\[::1\])[:/]/

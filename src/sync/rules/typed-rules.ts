@@ -259,7 +259,10 @@ export type DefineRules = <
   AllJobs = unknown,
   AllActions = unknown,
 >(
-  rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
+  rules: Pick<
+    Rules,
+    'version' | 'strict' | 'claims' | 'visitors' | 'logins' | 'authenticate' | 'guests' | 'members'
+  > & {
     readonly collections?: C & Referring<C>
     readonly create?: (who: WhoInRoom, room: string) => unknown
     readonly access?: (who: WhoInRoom, read: StateOf<C>) => Access | Promise<Access>
