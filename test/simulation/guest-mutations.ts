@@ -175,7 +175,7 @@ export const guestMutations: readonly GuestMutation[] = [
   },
   {
     name: 'visitors read errors of the system',
-    file: 'src/sync/server/system-errors.ts',
+    file: 'src/sync/rules/legacy/system-errors.ts',
     edits: [[' || systemFields.some(field => field in error)', '']],
     run: 'gateway',
   },

@@ -409,15 +409,21 @@ export function collectionFolders(tree: Tree): Violation[] {
   return found
 }
 
-const legacy = { folder: 'src/collections/legacy/', door: 'src/collections/drafted/over-migrate.ts' }
+const frozen = [
+  { folder: 'src/collections/legacy/', door: 'src/collections/drafted/over-migrate.ts' },
+  { folder: 'src/sync/rules/legacy/', door: 'src/sync/rules/policy.ts' },
+]
 
-/** The folder is frozen, so no other code may come to depend on it. Types count, too. */
+/** These folders are frozen, so no other code may come to depend on them. Types count, too. */
 export function legacyImports(tree: Tree): Violation[] {
-  const outside = [...tree.values()].filter(({ path }) => !path.startsWith(legacy.folder) && path !== legacy.door)
-  return outside.flatMap(({ path, imports }) =>
-    imports
-      .filter(({ target }) => target?.startsWith(legacy.folder))
-      .map(({ line }) => ({ path, line, message: `only ${legacy.door} imports ${legacy.folder}` })),
+  return frozen.flatMap(({ folder, door }) =>
+    [...tree.values()]
+      .filter(({ path }) => !path.startsWith(folder) && path !== door)
+      .flatMap(({ path, imports }) =>
+        imports
+          .filter(({ target }) => target?.startsWith(folder))
+          .map(({ line }) => ({ path, line, message: `only ${door} imports ${folder}` })),
+      ),
   )
 }
 

@@ -88,7 +88,7 @@ const rules: readonly Rule[] = [
     ],
   },
   {
-    title: 'one file imports the code that only migrate needs',
+    title: 'one file imports each frozen folder',
     check: legacyImports,
     samples: [
       {
@@ -99,6 +99,14 @@ const rules: readonly Rule[] = [
           'src/collections/drafted/c.ts': `import('../legacy/a.ts')\nimport type { B } from '../legacy/b.ts'`,
         },
         breaks: ['src/collections/drafted/c.ts:1', 'src/collections/drafted/c.ts:2'],
+      },
+      {
+        files: {
+          'src/sync/rules/legacy/a.ts': '',
+          'src/sync/rules/policy.ts': `import './legacy/a.ts'`,
+          'src/sync/rules/b.ts': `import './legacy/a.ts'`,
+        },
+        breaks: ['src/sync/rules/b.ts:1'],
       },
     ],
   },

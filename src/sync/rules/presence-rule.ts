@@ -9,6 +9,7 @@ import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { invalid, shown } from '../../core-ports/options.ts'
 import { whoBytesMax } from '../../presence/limits.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
+import { policyOf } from './policy.ts'
 import { ReadRights } from './read-rights.ts'
 import { failedRights, noRights, type ReadRuleHost, unknownRights } from './read-rule.ts'
 import { RuleCrash } from './rule-crash.ts'
@@ -43,10 +44,10 @@ export class PresenceRule {
     try {
       if (typeof presence !== 'function') return this.rightsOf(who, orDefault(presence))
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const verdict = await reader.run(this.host, who, {
+      const verdict = await policyOf(rules).runRule(this.host, who, reader, {
+        kind: 'presence',
         name: 'presence',
         source: presence,
-        grants: result => (result === false ? [] : [result]),
         code: async (user, read) => orDefault(await presence(user, read, this.access)),
       })
       return this.rightsOf(who, verdict)

@@ -10,6 +10,7 @@ import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { MemberRights } from './member-rights.ts'
+import { type Policy, policyOf } from './policy.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
@@ -63,10 +64,12 @@ function rethrowDamage(error: unknown): undefined {
 export class ReadRule {
   private readonly host: ReadRuleHost
   private readonly ofMembers: ReadRights
+  private readonly policy: Policy
   private hasWarned = false
 
   constructor(host: ReadRuleHost) {
     this.host = host
+    this.policy = policyOf(host.rules)
     this.ofMembers = new MemberRights(host.documents)
   }
 
@@ -79,14 +82,14 @@ export class ReadRule {
     if (rules.read === undefined) return noRights
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const given = await reader.run(this.host, who, {
+      const given = await this.policy.runRule(this.host, who, reader, {
+        kind: 'read',
         name: 'read',
         source: rules.read,
-        grants: result => (isArray(result) ? result : [result]),
-        code: async (user, read) => read.checkedScopes(await rules.read?.(user, read)),
+        code: (user, read) => rules.read?.(user, read),
       })
       const rights = new ReadRights(given, documents)
-      if (!this.hasWarned && isArray(given)) this.warnIfFlat(given, who)
+      if (!this.hasWarned && isArray(given)) this.hasWarned = this.policy.checkPrefixes(this.host, who, given)
       return rights
     } catch (error) {
       rethrowDamage(error)
@@ -118,10 +121,10 @@ export class ReadRule {
     if (rules.access === undefined) return 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
-      const access = await reader.run(this.host, who, {
+      const access = await this.policy.runRule(this.host, who, reader, {
+        kind: 'access',
         name: 'access',
         source: rules.access,
-        grants: result => (result === 'member' ? ['guest', 'member'] : result === 'guest' ? ['guest'] : []),
         code: (user, read) => rules.access?.(user, read),
       })
       if (access === 'member' || access === 'guest' || access === false) return access
@@ -132,21 +135,5 @@ export class ReadRule {
         report(error instanceof ForGuest ? error : new RuleCrash('the rule "access" has failed', error, who.id))
       throw error instanceof ForGuest ? error : accessUnknown()
     }
-  }
-
-  /** `['order', who.id]` is a valid list of two prefixes, but nearly always meant as one. */
-  private warnIfFlat(given: readonly unknown[], { id, claims }: Who): void {
-    const own = given.find(one => typeof one === 'string' && (one === id || one === claims.sub))
-    if (own === undefined || given.length === 1) return
-    this.hasWarned = true
-    const parts = given
-      .filter(one => typeof one !== 'object')
-      .map(one => (one === id ? 'who.id' : one === own ? 'who.claims.sub' : typeof one === 'string' ? `'${one}'` : one))
-      .join(', ')
-    this.host.report(
-      new Error(
-        `WARNING: the rule "read" returns [${parts}]. Each element is a prefix of its own, so this guest can read ALL keys under each of them, also those of other users. For one prefix, return [[${parts}]]. To keep separate prefixes without this warning, put each in brackets.`,
-      ),
-    )
   }
 }

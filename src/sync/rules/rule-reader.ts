@@ -5,12 +5,7 @@ import type { ByteRange } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { encodeRange } from '../../core-ports/encoding/range.ts'
 import type { Lookup } from '../../database/transaction/defaults.ts'
-import { startOfCallSite } from './call-site.ts'
-import type { GuardHost } from './claim-guard.ts'
-import type { Lookups } from './lookups.ts'
-import { guardedRule, type RuleCode } from './rule-guard.ts'
 import type { RuleState } from './rules.ts'
-import { type Grants, inEachReading } from './undefined-conditions.ts'
 
 /** Gives the collections in a state. */
 export type CollectionsIn = (state: Reader) => object
@@ -28,13 +23,22 @@ export type Queried = string | ByteRange
 /** What a `get` has read: a key, or the id of a document. */
 export type Fetched = { readonly key: Key } | { readonly collection: string; readonly id: KeyPart }
 
-interface Rule<R> {
+export type RuleKind = 'access' | 'read' | 'presence' | 'write'
+
+/** A rule with its arguments, as a policy gets it. */
+export interface RuleRun<R> {
+  readonly kind: RuleKind
   readonly name: string
   /** The app's function, which `code` calls. */
   readonly source: unknown
-  readonly grants: Grants
-  /** @param clonesChange As for `RuleCode`. */
+  /** @param clonesChange A write rule must get a change that `structuredClone` accepts. */
   readonly code: (who: Who, read: R, clonesChange: boolean) => unknown
+}
+
+/** Sees each query, total and scan of one run before it is made. */
+export interface LookupGuard {
+  /** Returns the lookup to make, or undefined if it must find nothing. May throw. */
+  check<L extends Lookup>(lookup: L, collection?: string): L | undefined
 }
 
 export class RuleReader implements RuleState {
@@ -48,8 +52,8 @@ export class RuleReader implements RuleState {
   readonly reads: (Key | Range)[] = []
   readonly queried: Queried[] = []
   readonly fetched: Fetched[] = []
-  /** The lookups of the current run. */
-  private lookups: Lookups | undefined
+  /** The policy sets it for each run. */
+  guard: LookupGuard | undefined
 
   constructor(reader: Reader, max: number, collectionsIn = ownCollections) {
     this.reader = reader
@@ -57,42 +61,15 @@ export class RuleReader implements RuleState {
     this.collectionsIn = collectionsIn
   }
 
-  /**
-   * Runs a rule with this reader.
-   * @throws What it throws, TypeError for U17, and ForGuest if it is slow.
-   */
-  run(host: GuardHost, who: Who, { name, source, grants, code }: Rule<this>): Promise<unknown> {
-    const what = `the rule "${name}"`
-    const codeWith =
-      (readerOf: () => RuleReader): RuleCode =>
-      (user, lookups, clonesChange) => {
-        const reader = readerOf()
-        reader.lookups = lookups
-        return startOfCallSite(() => code(user, reader as this, clonesChange))
-      }
-    const again = codeWith(() => this.another())
-    return inEachReading(host, what, grants, reading => {
-      const reader = reading.dropped.length === 0 ? this : this.another()
-      const result = guardedRule(host, who, { what, source, reading, code: codeWith(() => reader), again })
-      return reader === this ? result : result.finally(() => this.adopt(reader))
-    })
-  }
-
   /** Takes note of another run on which the verdict depends, so that a replay knows it (U16). */
-  protected adopt(other: RuleReader): void {
+  adopt(other: RuleReader): void {
     this.queried.push(...other.queried)
     this.fetched.push(...other.fetched)
   }
 
   /** A reader of the same kind and state, whose reads do not count for this one. */
-  protected another(): RuleReader {
+  another(): RuleReader {
     return new RuleReader(this.reader, this.max, this.collectionsIn)
-  }
-
-  /** Returns the result of `read`, after the guard has seen it. */
-  checkedScopes(given: unknown): unknown {
-    this.lookups?.checkScopes(given)
-    return given
   }
 
   /** The collections with their read methods only, even if the state is a transaction. */
@@ -164,7 +141,7 @@ export class RuleReader implements RuleState {
   }
 
   private checked<L extends Lookup>(lookup: L, collection?: string): L | undefined {
-    return this.lookups === undefined ? lookup : this.lookups.check(lookup, collection)
+    return this.guard === undefined ? lookup : this.guard.check(lookup, collection)
   }
 
   /** Only a read that succeeds has valid keys. */

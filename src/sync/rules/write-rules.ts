@@ -18,6 +18,7 @@ import type { CoreOp } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { ForGuest, isTransient, withReason } from '../protocol/errors.ts'
 import type { DocumentWrites } from './document-writes.ts'
+import { policyOf } from './policy.ts'
 import type { ReadRights } from './read-rights.ts'
 import { Replay, type Step } from './replay.ts'
 import type { ReplayedOp } from './replay-state.ts'
@@ -270,11 +271,11 @@ export class WriteRules {
     await pause()
     const before = { reads: reader.reads.length, queried: reader.queried.length, fetched: reader.fetched.length }
     reader.looks = noLooks()
-    const verdict = await reader
-      .run(this.host, who, {
+    const verdict = await policyOf(this.host.rules)
+      .runRule(this.host, who, reader, {
+        kind: 'write',
         name,
         source: rule.allow,
-        grants: result => (result === true ? [true] : []),
         code: (user, read, isCloned) =>
           rule.allow(user, withAll(one, isAlone ? [one] : all, read.looks, isCloned), read),
       })
@@ -353,12 +354,12 @@ class WriteReader extends RuleReader implements RuleRead {
     this.written = written
   }
 
-  protected override another(): WriteReader {
+  override another(): WriteReader {
     return new WriteReader(this.reader, this.written, this.max)
   }
 
   /** A look exempts a rule from the replay, so it counts only if each run has taken it. */
-  protected override adopt(other: WriteReader): void {
+  override adopt(other: WriteReader): void {
     super.adopt(other)
     const [own, { all, listed, after }] = [this.looks, other.looks]
     this.looks = { all: own.all && all, listed: own.listed || listed || own.all !== all, after: own.after && after }

@@ -11,7 +11,6 @@ import { unknownToHost } from '../../collections/revision/revision.ts'
 import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
 import { filled } from '../../core-ports/encoding/blobs.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
-import { pause } from '../../core-ports/pause.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
@@ -19,20 +18,15 @@ import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/
 import { hangs } from '../../drafts/send/hanging.ts'
 import { ForGuest, withReason } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
-import { guardedCall } from '../rules/call-guard.ts'
-import { startOfCallSite } from '../rules/call-site.ts'
-import type { GuardHost } from '../rules/claim-guard.ts'
+import type { DryRun } from '../rules/call-run.ts'
 import { inTime } from '../rules/in-time.ts'
-import type { Lookups } from '../rules/lookups.ts'
+import { type Policy, policyOf } from '../rules/policy.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
+import type { RulesHost } from '../rules/rules.ts'
 import { timerShareOf } from './fair/tenants.ts'
-import { tellsOfSystem } from './system-errors.ts'
 
 type Run = (tx: Transaction, args: unknown) => unknown
 type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
-
-/** Runs `work` in a transaction that is rolled back. */
-type DryRun = (work: (tx: CoreTransaction) => Promise<void>) => Promise<void>
 
 const resultBytesMax = 16 * 1024
 
@@ -44,12 +38,14 @@ const slowCallsMax = 1_000
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
-  private readonly host: GuardHost
+  private readonly host: RulesHost
+  private readonly policy: Policy
   /** Drafts that wait because their function was too slow: how often, and since when. */
   private readonly slow = new Map<string, { readonly times: number; readonly sinceMs: number }>()
 
-  constructor(host: GuardHost) {
+  constructor(host: RulesHost) {
     this.host = host
+    this.policy = policyOf(host.rules)
     this.calls = new Map(Object.entries((host.rules.calls ?? {}) as Readonly<Record<string, Call>>))
   }
 
@@ -79,32 +75,19 @@ export class GuestCalls {
       )
     tx.defaults.author = author
     tx.defaults.timerShare = timerShareOf(who.id)
-    const runIn = async (one: CoreTransaction, caller: Who, lookups: Lookups, by?: AuthorFields) => {
-      one.defaults.onLookup = (collection, lookup) =>
-        lookups.check(lookup, collection) === undefined ? this.endOfRun(one) : undefined
-      const given = decodeArgument(request.args)
-      if (typeof call === 'function') return startOfCallSite(() => call(calledBy(one, caller), given))
-      const args = call.args === undefined ? given : await validated(call.args, given, request, by)
-      return startOfCallSite(() => call.run(calledBy(one, caller), args))
-    }
-    const again = async (caller: Who, lookups: Lookups): Promise<void> => {
-      tx.assertOpen()
-      await dryRun(async other => {
-        other.reads.startBeside(tx.reads)
-        // It would wait for the locks of the first run.
-        other.lockOf = () => undefined
-        await runIn(other, caller, lookups).finally(() => other.documentsWritten())
-      })
-    }
-    const running = guardedCall(this.host, who, {
+    const result = await this.policy.runCall(this.host, who, {
       what: `the function "${name}"`,
       source: typeof call === 'function' ? call : call.run,
-      code: (caller, lookups) => this.timed(request, tx, () => runIn(tx, caller, lookups, author)),
-      again,
-    })
-    const result = await running.finally(() => {
-      // The rule `read` may run next, in the same transaction.
-      tx.defaults.onLookup = undefined
+      tx,
+      dryRun,
+      code: async (one, caller, start) => {
+        const given = decodeArgument(request.args)
+        if (typeof call === 'function') return start(() => call(calledBy(one, caller), given))
+        const by = one === tx ? author : undefined
+        const args = call.args === undefined ? given : await validated(call.args, given, request, by)
+        return start(() => call.run(calledBy(one, caller), args))
+      },
+      timed: run => this.timed(request, tx, run),
     })
     try {
       return await this.encoded(result, name)
@@ -114,16 +97,6 @@ export class GuestCalls {
       this.host.report(error instanceof ForGuest ? error.error : error)
       throw error instanceof ForGuest ? error : new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
     }
-  }
-
-  /**
-   * Fails the lookup at which a further run ends (U17). The function may first await its other
-   * reads. A rejection before that would be unhandled, which can end the process.
-   */
-  private async endOfRun({ reads }: CoreTransaction): Promise<never> {
-    do await pause(this.host.clock, 0)
-    while (reads.isReading)
-    throw new Error('this run only shows the host how the call uses its claims; it ends here, and is discarded')
   }
 
   private async encoded(result: unknown, name: string): Promise<Uint8Array> {
@@ -171,8 +144,8 @@ export class GuestCalls {
   refusalOf(error: unknown, name: string): ForGuest | undefined {
     const reason = error instanceof ForGuest ? undefined : refusalOf(error)
     if (reason === undefined) return undefined
-    const isBug = tellsOfSystem(error, reason)
-    if (!isBug) return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
+    if (this.policy.isForCaller(error, reason))
+      return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
     this.host.report(new RuleCrash(`the function "${name}" has failed`, error))
     return new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
   }

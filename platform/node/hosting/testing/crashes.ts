@@ -6,14 +6,14 @@ import type { Interceptor } from '../../../../src/host/local-user.ts'
 import { decodeHostMessage, encodeHostMessage } from '../../../../src/sync/protocol/answers.ts'
 import { errorAnswer, ForGuest } from '../../../../src/sync/protocol/errors.ts'
 import { decodeRequest } from '../../../../src/sync/protocol/requests.ts'
+import type { Policy } from '../../../../src/sync/rules/policy.ts'
 import { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
-import { tellsOfSystem } from '../../../../src/sync/server/system-errors.ts'
 
 /** A rule may refuse one request by throwing an error of the app's own, as a call does. */
-export function isBug(error: unknown): error is RuleCrash {
+export function isBug(policy: Policy, error: unknown): error is RuleCrash {
   if (!(error instanceof RuleCrash)) return false
   const { cause, user } = error
-  return user !== undefined || !(cause instanceof Error) || isHarmonyError(cause) || tellsOfSystem(cause, cause.message)
+  return user !== undefined || !(cause instanceof Error) || isHarmonyError(cause) || policy.isBug(cause, cause.message)
 }
 
 const errorOf = ({ message, cause }: RuleCrash): HarmonyError =>

@@ -1,8 +1,8 @@
 /** An app's rules as a test host runs them: by its clock, and without limits on rates. */
 import { unthrottled } from '../../../../src/sync/rules/limits.ts'
+import { policyOf } from '../../../../src/sync/rules/policy.ts'
 import { RuleCrash } from '../../../../src/sync/rules/rule-crash.ts'
 import type { Rules } from '../../../../src/sync/rules/rules.ts'
-import { tellsOfSystem } from '../../../../src/sync/server/system-errors.ts'
 import type { TestClock } from './test-clock.ts'
 
 type Code = (...args: unknown[]) => unknown
@@ -24,7 +24,7 @@ export function rulesUnderTest(rules: Rules, clock: TestClock, onJobCrash: (cras
       try {
         return await job(...args)
       } catch (error) {
-        if (tellsOfSystem(error, '')) onJobCrash(new RuleCrash(`the job "${name}" has failed`, error))
+        if (policyOf(rules).isBug(error, '')) onJobCrash(new RuleCrash(`the job "${name}" has failed`, error))
         throw error
       }
     }

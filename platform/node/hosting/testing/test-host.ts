@@ -20,6 +20,7 @@ import type { User } from '../../../../src/host/types.ts'
 import { decidedDrafts } from '../../../../src/host/with-drafts.ts'
 import { secretFrom } from '../../../../src/index.ts'
 import { versionOf } from '../../../../src/raft-group/versioned.ts'
+import { policyOf } from '../../../../src/sync/rules/policy.ts'
 import { checkedRules, type Rules } from '../../../../src/sync/rules/rules.ts'
 import { draftsInMemory } from '../../guests/open.ts'
 import { cacheBytesOf, nodeRandom } from '../../host.ts'
@@ -87,6 +88,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
   const { collections, calls } = checkedRules(rules)
   if (collections !== undefined) assertKeepMutators(definitionsOf(collections, true), calls)
   const report = reportTo(onError)
+  const policy = policyOf(rules)
   const isStrict = onError === undefined
   const [clock, crashes, keepAlive] = [new TestClock(), new Crashes(), new KeepAlive()]
   const users: LocalUser[] = []
@@ -95,7 +97,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
       platform: platformOn(memoryDisk(), cacheBytesOf(), clock),
       keys: [secretFrom(nodeRandom)],
       rules: rulesUnderTest(rules, clock, crash => isStrict && crashes.all.push(crash)),
-      report: (error, room) => (isStrict && isBug(error) ? crashes.add(error) : report(error, room)),
+      report: (error, room) => (isStrict && isBug(policy, error) ? crashes.add(error) : report(error, room)),
       services: host => [roomTimers(host, () => new AbortController())],
     }),
   )

@@ -3,8 +3,8 @@
  * has at most one further run, without the empty claims, which ends at the last lookup in question.
  * It ends earlier at a lookup that would drop a condition, and so find other users' data.
  */
-import type { Who } from '../../api/types.ts'
-import { assert } from '../../base/assert.ts'
+import type { Who } from '../../../api/types.ts'
+import { assert } from '../../../base/assert.ts'
 import { mayBeSameSite } from './call-site.ts'
 import {
   actOn,

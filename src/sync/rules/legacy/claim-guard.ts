@@ -12,12 +12,12 @@
  *
  * This file has what the guards of rules and calls share.
  */
-import { isPermanentDamage } from '../../base/permanent-damage.ts'
-import type { Definition } from '../../collections/schema/definitions.ts'
-import { ForGuest, isTransient } from '../protocol/errors.ts'
+import { isPermanentDamage } from '../../../base/permanent-damage.ts'
+import type { Definition } from '../../../collections/schema/definitions.ts'
+import { ForGuest, isTransient } from '../../protocol/errors.ts'
+import type { RulesHost } from '../rules.ts'
+import { warnOnce } from '../warn-once.ts'
 import type { Suspicion } from './empty-claims.ts'
-import type { RulesHost } from './rules.ts'
-import { warnOnce } from './warn-once.ts'
 
 export interface GuardHost extends RulesHost {
   readonly documents?: { readonly definitions: readonly Definition[] } | undefined

@@ -1,7 +1,7 @@
 /** The open operands of one run by their place, so that two runs can be compared (U17). */
-import { keyText } from '../../base/key-map.ts'
-import type { Fields } from '../../collections/format/layout.ts'
-import { encoded, isRecord } from '../../collections/format/values.ts'
+import { keyText } from '../../../base/key-map.ts'
+import type { Fields } from '../../../collections/format/layout.ts'
+import { encoded, isRecord } from '../../../collections/format/values.ts'
 import { type Alternative, isEmpty, type Operand } from './operands.ts'
 
 interface Placed extends Operand {

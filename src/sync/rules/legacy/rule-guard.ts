@@ -1,9 +1,9 @@
 /** U17 for one reading of a rule (`undefined-conditions.ts`). */
-import type { Who } from '../../api/types.ts'
+import type { Who } from '../../../api/types.ts'
+import { inTime } from '../in-time.ts'
 import { actOn, checkedAfter, type GuardHost, warnOfUndefined, withFurtherRuns } from './claim-guard.ts'
 import { ClaimWatch } from './claim-watch.ts'
 import { type Probe, suspectsIn } from './empty-claims.ts'
-import { inTime } from './in-time.ts'
 import { Lookups, type SeenLookup } from './lookups.ts'
 import { isAmong, type Reading, undefinedIn, withClosed } from './undefined-conditions.ts'
 

@@ -3,8 +3,8 @@
  * the second kind name files, addresses, queries and code, which a visitor must not read.
  */
 
-import { hasNodeStack, quotes } from '../../base/error-text.ts'
-import { isHarmonyError } from '../../base/errors.ts'
+import { hasNodeStack, quotes } from '../../../base/error-text.ts'
+import { isHarmonyError } from '../../../base/errors.ts'
 
 /** What the engine throws for bugs, and `assert` for broken assumptions. */
 const bugs: ReadonlySet<unknown> = new Set([

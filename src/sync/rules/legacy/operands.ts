@@ -1,10 +1,10 @@
 /** Lists the values in a lookup, so that U17 can judge each of them. */
-import { isRecord, type Path } from '../../collections/format/values.ts'
-import { boundNames } from '../../collections/query/ranges.ts'
-import { assertOrFits } from '../../collections/query/where.ts'
-import type { Definition } from '../../collections/schema/definitions.ts'
-import { isArray } from '../../core-ports/options.ts'
-import type { Lookup } from '../../database/transaction/defaults.ts'
+import { isRecord, type Path } from '../../../collections/format/values.ts'
+import { boundNames } from '../../../collections/query/ranges.ts'
+import { assertOrFits } from '../../../collections/query/where.ts'
+import type { Definition } from '../../../collections/schema/definitions.ts'
+import { isArray } from '../../../core-ports/options.ts'
+import type { Lookup } from '../../../database/transaction/defaults.ts'
 
 /** A branch of `or`, an element of `anyOf` that is not negated, or a scope of `read`. */
 export interface Alternative {

@@ -9,14 +9,14 @@
  * The reading in which all of them match nothing runs first, and its refusal is final. So a rule
  * that refuses a stranger sees no other user's data, which it could cache or put into its reason.
  */
-import { isSame, valueAt, withValueAt } from '../../collections/format/values.ts'
-import type { Lookup } from '../../database/transaction/defaults.ts'
-import { limited } from '../protocol/errors.ts'
+import { isSame, valueAt, withValueAt } from '../../../collections/format/values.ts'
+import type { Lookup } from '../../../database/transaction/defaults.ts'
+import { limited } from '../../protocol/errors.ts'
+import type { RulesHost } from '../rules.ts'
 import { mayBeSameSite } from './call-site.ts'
 import { isUndecided, undefinedCondition, warnOfRefusal, warnOfUndefined } from './claim-guard.ts'
 import type { SeenLookup } from './lookups.ts'
 import type { Alternative } from './operands.ts'
-import type { RulesHost } from './rules.ts'
 
 /** Lists the permissions in the result of a rule. A refusal has none. */
 export type Grants = (result: unknown) => readonly unknown[]

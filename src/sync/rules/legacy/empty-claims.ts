@@ -3,9 +3,9 @@
  * claim. Further runs of the code, with other values in those claims, tell these apart: a constant
  * stays, and a claim changes. A run that does not reach the lookup proves nothing.
  */
-import type { Who } from '../../api/types.ts'
-import { isRecord } from '../../collections/format/values.ts'
-import { isArray } from '../../core-ports/options.ts'
+import type { Who } from '../../../api/types.ts'
+import { isRecord } from '../../../collections/format/values.ts'
+import { isArray } from '../../../core-ports/options.ts'
 import { caseOf } from './claim-cases.ts'
 import { isEmpty, isNamed } from './operands.ts'
 import type { Places } from './places.ts'

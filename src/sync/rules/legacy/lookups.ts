@@ -1,5 +1,5 @@
 /** Records the lookups of one run of a rule or a call, and shows each to its guard (U17). */
-import type { Lookup } from '../../database/transaction/defaults.ts'
+import type { Lookup } from '../../../database/transaction/defaults.ts'
 import { callSite } from './call-site.ts'
 import type { GuardHost } from './claim-guard.ts'
 import { lookupsInScopes, type Operand, operandsOf } from './operands.ts'

@@ -1,7 +1,7 @@
 /** Gives the app's code a copy of the claims that notes which lacking ones it reads (U17). */
-import type { Who } from '../../api/types.ts'
-import { isRecord } from '../../collections/format/values.ts'
-import { isArray } from '../../core-ports/options.ts'
+import type { Who } from '../../../api/types.ts'
+import { isRecord } from '../../../collections/format/values.ts'
+import { isArray } from '../../../core-ports/options.ts'
 import { viewOf, withEmpty } from './empty-claims.ts'
 import { isEmpty } from './operands.ts'
 
