@@ -32,9 +32,11 @@ type RunOf<F> = F extends { readonly run: infer Run } ? Run : F
 /** What a caller passes: the input of the schema, or else what the function takes. */
 export type ArgsOf<F> = F extends { readonly args: infer S extends StandardSchemaV1 }
   ? StandardSchemaV1.InferInput<S>
-  : RunOf<F> extends (tx: never, args: infer A) => unknown
-    ? A
-    : never
+  : F extends { readonly args: null }
+    ? undefined
+    : RunOf<F> extends (tx: never, args: infer A) => unknown
+      ? A
+      : never
 export type ResultOf<F> = RunOf<F> extends (...given: never) => infer R ? Awaited<R> : never
 
 type Passed<A, Rest extends unknown[]> = undefined extends A ? [args?: A, ...Rest] : [args: A, ...Rest]

@@ -12,7 +12,7 @@ import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
 import { RuleCrash } from '../sync/rules/rule-crash.ts'
-import type { Rules } from '../sync/rules/rules.ts'
+import { hasMembers, type Rules } from '../sync/rules/rules.ts'
 import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
 import { OwnTurns } from '../sync/server/own-turns.ts'
 import { SharedRuns } from '../timers/runner.ts'
@@ -161,7 +161,7 @@ export class HostCore implements RoomsHost {
       onUse: (room, use) => this.cell.onUse(room, use),
       stop: (room, why) => this.stopRoom(room, why),
     })
-    this.cell = options.cell?.(this) ?? loneCell(platform, options.rules.access !== undefined)
+    this.cell = options.cell?.(this) ?? loneCell(platform, hasMembers(options.rules))
     this.backups = options.backup && new Backups(this, options.backup)
     this.started = this.begin()
     // Later calls report a failed start, if the caller of `open` does not.

@@ -38,17 +38,21 @@ it.each([
     { exactOptionalPropertyTypes: true, noUncheckedIndexedAccess: true, customConditions: ['node'] },
   ],
 ])('%s names each mistake in the rules, and nothing else', (compiler, options) => {
-  const lines = readFileSync(join(programs, 'typed.ts'), 'utf8').split('\n')
-  const expected = lines.flatMap((line, at) => {
-    const message = /^ *\/\/ (.*)/.exec(line)?.[1]
-    return message === undefined ? [] : [[`typed.ts(${at + 2}`, expect.stringContaining(message)]]
-  })
-  const errors = errorsOf(compiler, ['typed.ts', 'released.ts'], options)
+  const files = ['strict.ts', 'typed.ts']
+  const expected = files.flatMap(file =>
+    readFileSync(join(programs, file), 'utf8')
+      .split('\n')
+      .flatMap((line, at) => {
+        const message = /^ *\/\/ (.*)/.exec(line)?.[1]
+        return message === undefined ? [] : [[`${file}(${at + 2}`, expect.stringContaining(message)]]
+      }),
+  )
+  const errors = errorsOf(compiler, [...files, 'released.ts'], options)
   expect(errors.map(error => [error.split(',')[0], error])).toEqual(expected)
 })
 
 it('the declarations of rules can be emitted', () => {
-  expect(errorsOf('typescript', ['released.ts'], { declaration: true })).toEqual([])
+  expect(errorsOf('typescript', ['released.ts', 'strict-exports.ts'], { declaration: true })).toEqual([])
 })
 
 it('the released programs compile with 0.3', () => {

@@ -23,6 +23,7 @@ import {
   collectionsOf,
   type GuestServer,
   guestPath,
+  hasMembers,
   isGuestPath,
   memberWarnings,
   newerRules,
@@ -127,7 +128,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     onEvent,
     udp,
     openOwnSocket,
-    feedsReplicas: rules?.rules.access !== undefined,
+    feedsReplicas: rules !== undefined && hasMembers(rules.rules),
     onLink: link => {
       if (given.room !== undefined) return
       options = { ...given, ...roomOfLink(link, given.signaling) }

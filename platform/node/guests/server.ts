@@ -11,6 +11,7 @@ import {
   type Destination,
   GuestHost,
   type GuestHostOptions,
+  hasMembers,
   memberWarnings,
   newerRules,
   refusal,
@@ -113,4 +114,4 @@ export async function collectionsOf(
   return layer
 }
 
-export { memberWarnings, newerRules, rulesOf }
+export { hasMembers, memberWarnings, newerRules, rulesOf }

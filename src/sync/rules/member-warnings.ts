@@ -1,7 +1,7 @@
 /** What a host tells its operator at the start about the rights of members. */
 import { partsOf } from '../../core-ports/encoding/key.ts'
 import { shownKey } from '../../core-ports/options.ts'
-import { prefixBytes, type Rules } from './rules.ts'
+import { hasMembers, prefixBytes, type Rules } from './rules.ts'
 
 export interface MemberWarning {
   readonly message: string
@@ -11,7 +11,7 @@ export interface MemberWarning {
 
 /** @param rules Must have passed `checkedRules`. */
 export function* memberWarnings({ access, write, collections, members }: Rules): Iterable<MemberWarning> {
-  if (access === undefined) return
+  if (access === undefined || !hasMembers({ access })) return
   const rules = Object.values(write ?? {})
   const prefixes = rules.flatMap(({ prefix }) => (prefix === undefined ? [] : [prefixBytes(prefix, 'prefix')]))
   const coversAllKeys = prefixes.some(({ length }) => length === 0)

@@ -14,7 +14,7 @@ import { type Policy, policyOf } from './policy.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
-import type { RulesHost } from './rules.ts'
+import { accessIn, type RulesHost } from './rules.ts'
 
 export const noRights = new ReadRights([])
 
@@ -76,7 +76,8 @@ export class ReadRule {
   /** @param isRetry The rule has failed on the same data before, and that was reported. */
   async run(who: Who, state: Reader, isRetry = false): Promise<ReadRights> {
     const { rules, limits, documents, report, collectionsIn } = this.host
-    const access = rules.access === undefined ? 'guest' : await this.access(who, state, isRetry).catch(rethrowDamage)
+    const rule = accessIn(rules) ?? 'guest'
+    const access = typeof rule === 'string' ? rule : await this.access(who, state, isRetry).catch(rethrowDamage)
     if (access !== 'guest')
       return access === 'member' ? this.ofMembers : access === false ? withoutAccess : unknownAccess
     if (rules.read === undefined) return noRights
@@ -118,7 +119,7 @@ export class ReadRule {
 
   private async access(who: Who, state: Reader, isRetry: boolean): Promise<Access> {
     const { rules, limits, report, collectionsIn } = this.host
-    if (rules.access === undefined) return 'guest'
+    if (typeof rules.access !== 'function') return rules.access ?? 'guest'
     try {
       const reader = new RuleReader(state, limits.ruleReads, collectionsIn)
       const access = await this.policy.runRule(this.host, who, reader, {

@@ -21,6 +21,7 @@ import { assertTimerCode } from '../../database/options/open-options.ts'
 import { isCallName } from '../../drafts/format/by-name.ts'
 import type { Clock } from '../../platform.ts'
 import { type GuestLimits, limitsOf, type MemberLimits, memberLimitsOf } from './limits.ts'
+import { assertStrictOptions } from './strict/start.ts'
 
 /** A guest, as the rules see it. */
 export interface WhoInRoom extends Who {
@@ -130,6 +131,7 @@ export interface Rules {
   /**
    * Says what a user is in this room. A `member` has a copy of all data, whatever `read`
    * says. `false` refuses everything. What it reads is watched, as for `read`. Default: `guest`.
+   * Strict rules need it, and may give `defineRules` the constant `'guest'` or `'member'`.
    */
   readonly access?: (who: Who, read: RuleState) => Access | Promise<Access>
   /**
@@ -154,7 +156,8 @@ export interface Rules {
    * What guests may call by `db.call`, `db.mutate` or HTTP, by name: a function, or
    * `{ args, run }` with a schema for its argument. The host runs each as a transaction, in which
    * `tx.who` is the caller. It may read and write everything, so it has to check what the caller
-   * may do. What it returns or throws is told to the caller.
+   * may do. What it returns or throws is told to the caller. In strict rules each has `args`, and
+   * `args: null` takes no argument.
    */
   readonly calls?: object
   /** Transactions that `tx.schedule` runs later, by name. Each takes effect once. */
@@ -234,14 +237,14 @@ function assertCall(name: string, call: unknown): void {
     throw invalid(`calls.${name} must be a function, or { args, run }, not ${shown(call)}`)
   if (!isCallName(name)) throw invalid(`a call cannot have the name ${shown(name)}: JavaScript or frameworks use it`)
   const { args, run } = optionsOf(
-    call as { args?: StandardSchemaV1; run?: unknown },
+    call as { args?: StandardSchemaV1 | null; run?: unknown },
     { args: 1, run: 1 },
     `calls.${name}`,
   )
   if (typeof run !== 'function') throw invalid(`calls.${name}.run must be a function, not ${shown(run)}`)
-  if (args !== undefined && typeof args?.['~standard']?.validate !== 'function')
+  if (args !== undefined && args !== null && typeof args['~standard']?.validate !== 'function')
     throw invalid(
-      `calls.${name}.args must be a schema with the Standard Schema interface, such as one of zod or valibot`,
+      `calls.${name}.args must be a schema with the Standard Schema interface, such as one of zod or valibot, or null`,
     )
 }
 
@@ -295,7 +298,10 @@ export function checkedRules(rules: Rules): Rules {
   }
   if (authenticate !== undefined && typeof authenticate !== 'function')
     throw invalid(`authenticate must be a function, not ${shown(authenticate)}`)
-  for (const name of ['access', 'create', 'setUp'] as const)
+  const access = accessIn(rules)
+  if (access !== undefined && typeof access !== 'function' && access !== 'guest' && access !== 'member')
+    throw invalid(`access must be a function${rules.strict ? ", 'guest' or 'member'" : ''}, not ${shown(access)}`)
+  for (const name of ['create', 'setUp'] as const)
     if (rules[name] !== undefined && typeof rules[name] !== 'function')
       throw invalid(`${name} must be a function, not ${shown(rules[name])}`)
   if (!['undefined', 'boolean', 'function'].includes(typeof rules.presence))
@@ -306,8 +312,15 @@ export function checkedRules(rules: Rules): Rules {
   if (![undefined, 'allow', 'deny'].includes(members.write))
     throw invalid(`members.write must be 'allow' or 'deny', not ${shown(members.write)}`)
   memberLimitsOf(limits, members.limits)
+  assertStrictOptions(rules)
   return rules
 }
+
+/** `Rules` hides the constants, because released programs call `rules.access`. */
+export const accessIn = (rules: Pick<Rules, 'access'>): Rules['access'] | 'guest' | 'member' => rules.access
+
+/** Whether the rules can make a user a member. */
+export const hasMembers = (rules: Pick<Rules, 'access'>): boolean => (accessIn(rules) ?? 'guest') !== 'guest'
 
 /** `[]` is the prefix of all keys. @throws INVALID_KEY, TOO_LARGE */
 export const prefixBytes = (prefix: Key, name: string): Uint8Array =>

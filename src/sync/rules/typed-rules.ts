@@ -18,6 +18,7 @@ import type {
   ScheduleOptions,
   Transaction,
   TransactionOptions,
+  Who,
 } from '../../api/types.ts'
 import {
   type Change,
@@ -76,21 +77,23 @@ type ChangeOf<C, Name> = OperationOn<C, Name> & {
   readonly all: readonly ((OperationOn<C, NamesIn<C>> | { readonly collection?: never }) & Omit<Change, 'all'>)[]
 } & Change
 
-interface TypedWriteRule<C, Name> extends Omit<WriteRule, 'collection' | 'allow'> {
+interface TypedWriteRule<C, Name, U> extends Omit<WriteRule, 'collection' | 'allow'> {
   /** In place of `prefix`: the rule decides about the documents of this collection. */
   readonly collection?: (keyof C | Unless<WrongCollection<Name, C>, Name>) & string
   /** Returns `true` to allow the change, or the reason against it, which the user gets. */
-  readonly allow: (who: WhoInRoom, change: ChangeOf<C, Name>, read: RuleRead & StateOf<C>) => unknown
+  readonly allow: (who: U, change: ChangeOf<C, Name>, read: RuleRead & StateOf<C>) => unknown
 }
 
 /** Of `a ? b : c`, the compiler infers one branch. The rules of the other have untyped changes. */
-type WriteRulesOf<C, W extends Readonly<Record<string, unknown>>> = {
-  readonly [Name in keyof W | (string & NoNames)]?: string extends Name ? OtherWriteRule<C> : TypedWriteRule<C, W[Name]>
+type WriteRulesOf<C, W extends Readonly<Record<string, unknown>>, U> = {
+  readonly [Name in keyof W | (string & NoNames)]?: string extends Name
+    ? OtherWriteRule<C, U>
+    : TypedWriteRule<C, W[Name], U>
 }
 
 /** The typed rules have to fit this type, too. So `allow` is a method. */
-interface OtherWriteRule<C> extends Omit<WriteRule, 'allow'> {
-  allow(who: WhoInRoom, change: Change, read: RuleRead & StateOf<C>): unknown
+interface OtherWriteRule<C, U> extends Omit<WriteRule, 'allow'> {
+  allow(who: U, change: Change, read: RuleRead & StateOf<C>): unknown
 }
 
 /** The compiler gives each object in a list the names of the others, as optional and undefined. */
@@ -165,8 +168,11 @@ type Inferring<Given> = [Given] extends [unknown] ? never : [args: Given, option
 /**
  * The transaction of a function in the rules.
  * @typeParam T The type of the argument of each job and action, by name.
+ * @typeParam U The type of `who`.
  */
-export interface RuleTransaction<C = NoNames, T = NoNames> extends Omit<Transaction<C>, 'schedule'> {
+export interface RuleTransaction<C = NoNames, T = NoNames, U = Who> extends Omit<Transaction<C>, 'schedule' | 'who'> {
+  /** The user for whom the transaction runs. In a job, its id is `member`, without claims. */
+  readonly who: U
   /**
    * Sets a timer for this job or action, if the transaction commits. Returns the timer's id. It
    * takes any name, because a job may come from a spread object or belong to another peer.
@@ -211,28 +217,67 @@ type TypedContext<C, T> = Omit<ActionContext<C>, 'db'> & {
   } & Database<C>
 }
 
-type TypedJob<C, T> = (tx: RuleTransaction<C, T>, args: never) => unknown
+type TypedJob<C, T, U> = (tx: RuleTransaction<C, T, U>, args: never) => unknown
 type TypedAction<C, T> = (args: never, context: TypedContext<C, T>) => unknown
 
 /** The parameters of a method need not fit exactly, so a function may name a narrower argument. */
-type Run<A, Tx> = { run(tx: Tx & { readonly who: WhoInRoom }, args: A): unknown }['run']
+type Run<A, Tx> = { run(tx: Tx, args: A): unknown }['run']
 
 type CallIn<Tx, A> =
   | Run<A, Tx>
   | {
-      /** Any Standard Schema. `run` gets what it makes of the caller's argument. */
-      readonly args?: StandardSchemaV1<unknown, A>
+      /** Any Standard Schema. `run` gets what it makes of the caller's argument. `null`: none. */
+      readonly args?: StandardSchemaV1<unknown, A> | null
       readonly run: Run<A, Tx>
     }
 
 /** A function of `Rules.calls`. */
-export type RuleCall<A = unknown, C = NoNames> = CallIn<Transaction<C>, A>
+export type RuleCall<A = unknown, C = NoNames> = CallIn<Transaction<C> & { readonly who: WhoInRoom }, A>
 
 /** `typeof rules`: it has the types of the calls and collections, for `openDatabase`. */
 export interface DefinedRules<C extends CollectionDefinitions, F extends object> extends Rules {
   readonly collections?: C
   readonly calls?: F
 }
+
+/** A user of strict rules. An app's declarations could not name an interface. */
+type WhoWith<Claims> = Omit<WhoInRoom, 'claims'> & {
+  /** What the schema `claims` makes of the token. Empty for visitors and jobs. */
+  readonly claims: Claims
+}
+
+/** Reading the claims throws then. The compiler's message shows this name. */
+type ClaimsNeedASchemaInDefineRules = { readonly 'add the option claims'?: never }
+type Undeclared = ClaimsNeedASchemaInDefineRules
+
+/**
+ * `Plain`, with the claims of the rules.
+ * @typeParam Claims What their schema returns, or `Undeclared`.
+ * @typeParam Tokenless Includes `true` if the user may be a visitor, or the server.
+ */
+type UserWith<Strict, Claims, Tokenless, Plain> = unknown extends Claims
+  ? Plain
+  : [keyof Claims, keyof Undeclared] extends [keyof Undeclared, keyof Claims]
+    ? [Strict] extends [true]
+      ? WhoWith<Undeclared>
+      : Plain
+    : WhoWith<true extends Tokenless ? Readonly<Partial<Claims>> : Readonly<Claims>>
+
+/** A function that declares the type of its `who` says nothing about the claims. */
+type User<Strict, Claims, Tokenless, Plain = WhoInRoom> = Known<UserWith<Strict, Claims, Tokenless, Plain>>
+
+/** Whether `visitors` may admit one to the call `Name`. With `never`: to any call. */
+type Visited<V, Name> = V extends readonly (infer Listed)[] ? ([Name] extends [Listed] ? true : false) : V
+
+type WithoutArgs<F> = { [Name in Literals<F>]: 'args' extends KeysOf<F[Name]> ? never : Name }[Literals<F>]
+type KeysOf<T> = T extends unknown ? keyof T : never
+
+/** What strict rules certainly lack. The host finds the rest. */
+type Forgotten<Strict, Given, F> = [Strict] extends [true]
+  ?
+      | ('access' extends Given ? never : 'strict rules need access')
+      | `the call '${WithoutArgs<F>}' needs args: a schema, or null`
+  : never
 
 /** Nothing is inferred from here. Unlike `NoInfer`, it leaves no trace in the result. */
 type Known<T> = [T][T extends unknown ? 0 : never]
@@ -245,6 +290,7 @@ type Known<T> = [T][T extends unknown ? 0 : never]
  * @typeParam F The calls.
  * @typeParam W The collection of each write rule, by name.
  * @typeParam R What `read` returns.
+ * @typeParam Given The names of the options that the rules have.
  */
 export type DefineRules = <
   const C extends CollectionDefinitions = NoNames,
@@ -258,19 +304,37 @@ export type DefineRules = <
   Actions = unknown,
   AllJobs = unknown,
   AllActions = unknown,
+  Strict extends boolean = boolean,
+  Claims = Undeclared,
+  const V extends boolean | readonly string[] = false,
+  Given extends keyof Rules = keyof Rules,
 >(
-  rules: Pick<
-    Rules,
-    'version' | 'strict' | 'claims' | 'visitors' | 'logins' | 'authenticate' | 'guests' | 'members'
-  > & {
+  rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
+    readonly [Name in Given]?: unknown
+  } & {
+    /** What you forget then ends in an error, and never in access. Set it in each new app. */
+    readonly strict?: Unless<Forgotten<Known<Strict>, Known<Given>, Known<F>>, Strict>
+    /** The schema of `who.claims`. A token that does not fit is refused. Only with `strict`. */
+    readonly claims?: StandardSchemaV1<unknown, Claims>
+    /** Admits users without a token: `true`, or the calls that they may make over HTTP. */
+    readonly visitors?: V
     readonly collections?: C & Referring<C>
-    readonly create?: (who: WhoInRoom, room: string) => unknown
-    readonly access?: (who: WhoInRoom, read: StateOf<C>) => Access | Promise<Access>
-    readonly read?: Unless<WrongInRead<Known<R>, Known<C>>, (who: WhoInRoom, read: StateOf<C>) => R>
-    readonly write?: WriteRulesOf<Known<C>, W>
-    readonly presence?: boolean | PresenceDecider<WhoInRoom, StateOf<C>>
+    readonly create?: (who: User<Strict, Claims, V>, room: string) => unknown
+    readonly access?:
+      | 'guest'
+      | 'member'
+      | ((who: User<Strict, Claims, Visited<V, never>>, read: StateOf<C>) => Access | Promise<Access>)
+    readonly read?: Unless<
+      WrongInRead<Known<R>, Known<C>>,
+      (who: User<Strict, Claims, Visited<V, never>>, read: StateOf<C>) => R
+    >
+    readonly write?: WriteRulesOf<Known<C>, W, User<Strict, Claims, V>>
+    readonly presence?: boolean | PresenceDecider<User<Strict, Claims, V>, StateOf<C>>
     readonly jobs?:
-      | (Named<JobName, TypedJob<Known<C>, Known<TimersOf<JobName, Jobs, ActionName, Actions>>>> &
+      | (Named<
+          JobName,
+          TypedJob<Known<C>, Known<TimersOf<JobName, Jobs, ActionName, Actions>>, User<Strict, Claims, true, Who>>
+        > &
           Each<Jobs> &
           Each<AllJobs>)
       | undefined
@@ -280,12 +344,20 @@ export type DefineRules = <
           Each<AllActions>)
       | undefined
     readonly setUp?: (
-      tx: RuleTransaction<Known<C>, Known<TimersOf<JobName, AllJobs, ActionName, AllActions>>>,
-      who: WhoInRoom,
+      tx: RuleTransaction<
+        Known<C>,
+        Known<TimersOf<JobName, AllJobs, ActionName, AllActions>>,
+        User<Strict, Claims, true, Who>
+      >,
+      who: User<Strict, Claims, true>,
     ) => unknown
     readonly calls?: F & {
       readonly [Name in keyof M]: CallIn<
-        RuleTransaction<C, Known<TimersOf<JobName, AllJobs, ActionName, AllActions>>>,
+        RuleTransaction<
+          C,
+          Known<TimersOf<JobName, AllJobs, ActionName, AllActions>>,
+          User<Strict, Claims, Visited<V, Name>>
+        >,
         M[Name]
       >
     }

@@ -23,10 +23,11 @@ import { inTime } from '../rules/in-time.ts'
 import { type Policy, policyOf } from '../rules/policy.ts'
 import { RuleCrash } from '../rules/rule-crash.ts'
 import type { RulesHost } from '../rules/rules.ts'
+import { noArgument } from '../rules/strict/no-argument.ts'
 import { timerShareOf } from './fair/tenants.ts'
 
 type Run = (tx: Transaction, args: unknown) => unknown
-type Call = Run | { readonly args?: StandardSchemaV1; readonly run: Run }
+type Call = Run | { readonly args?: StandardSchemaV1 | null; readonly run: Run }
 
 const resultBytesMax = 16 * 1024
 
@@ -84,7 +85,7 @@ export class GuestCalls {
         const given = decodeArgument(request.args)
         if (typeof call === 'function') return start(() => call(calledBy(one, caller), given))
         const by = one === tx ? author : undefined
-        const args = call.args === undefined ? given : await validated(call.args, given, request, by)
+        const args = call.args === undefined ? given : await validated(call.args ?? noArgument, given, request, by)
         return start(() => call.run(calledBy(one, caller), args))
       },
       timed: run => this.timed(request, tx, run),

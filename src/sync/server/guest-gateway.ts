@@ -12,7 +12,7 @@ import { overLimit } from '../protocol/errors.ts'
 import { visitorName } from '../protocol/requests.ts'
 import { ValueTable } from '../protocol/value-table.ts'
 import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
-import { checkedRules, type Rules } from '../rules/rules.ts'
+import { checkedRules, hasMembers, type Rules } from '../rules/rules.ts'
 import { objectsMax } from './decoded-load.ts'
 import { Admissions } from './fair/admissions.ts'
 import { MessageMemory } from './fair/message-memory.ts'
@@ -95,7 +95,7 @@ export class GuestGateway {
     this.importsHash = importsHash
     this.tokens = tokens
     this.limits = limitsOf({ ...defaults, ...rules.guests?.limits })
-    this.memberLimits = rules.access === undefined ? this.limits : memberLimitsOf(this.limits, rules.members?.limits)
+    this.memberLimits = hasMembers(rules) ? memberLimitsOf(this.limits, rules.members?.limits) : this.limits
     this.messageBytesMax = Math.max(this.limits.messageBytes, this.memberLimits.messageBytes)
     this.frameBytesMax = this.messageBytesMax + frameHeadBytesMax
     const { turnMs, handshakesPerSecond, memoryBytes, writesInFlight } = this.limits

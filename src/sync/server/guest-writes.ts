@@ -41,7 +41,7 @@ import { asRefusal, writeOfDraft } from '../rules/drafted-writes.ts'
 import { writeOfIntent } from '../rules/intents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { noRights, type ReadRule } from '../rules/read-rule.ts'
-import type { Rules } from '../rules/rules.ts'
+import { hasMembers, type Rules } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
 import type { Write, WriteRules } from '../rules/write-rules.ts'
 import { assertClaim, watchInserts } from './call-claims.ts'
@@ -405,7 +405,7 @@ export class GuestWrites {
     ledger: WriteLedger,
   ): Promise<Called | undefined> {
     const { rules, readRule } = this.host
-    const isMember = rules.access !== undefined && (await readRule.admits(this.writer.who, tx)) === 'member'
+    const isMember = hasMembers(rules) && (await readRule.admits(this.writer.who, tx)) === 'member'
     const { rights } = this.writer
     if (request.type === 'write' && isIntent(request)) return this.applyIntent(tx, request, isMember)
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
@@ -485,7 +485,7 @@ export class GuestWrites {
 
   /** For a draft that must not run twice. Only a member can merge its effect back into the room. */
   private recordDraft(tx: CoreTransaction, request: CallRequest, ledger: WriteLedger): void {
-    if (this.host.rules.access === undefined) return
+    if (!hasMembers(this.host.rules)) return
     this.host.sealed.recordDraft(tx, this.writer.visitor, request, ledger.watermarkWith(request.serial))
   }
 

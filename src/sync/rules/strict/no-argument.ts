@@ -1,0 +1,18 @@
+/** The schema that `args: null` stands for. */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+
+/** JSON has no `undefined`, so clients of HTTP send `null` or `{}` for no argument. */
+const isNothing = (given: unknown): boolean =>
+  given === undefined ||
+  given === null ||
+  (Object.getPrototypeOf(given) === Object.prototype && Object.keys(given).length === 0)
+
+/** Refuses an argument. If it were ignored, so would be options that are passed in its place. */
+export const noArgument: StandardSchemaV1<unknown, undefined> = {
+  '~standard': {
+    version: 1,
+    vendor: 'harmonydb',
+    validate: given =>
+      isNothing(given) ? { value: undefined } : { issues: [{ message: 'this call takes no argument (args: null)' }] },
+  },
+}
