@@ -7,7 +7,7 @@
 export interface Details {
   /** The name of the quota or rate limit that a request has met. */
   readonly limit?: string | undefined
-  /** Which of the documents in a guest's write the host has refused. */
+  /** Which of the documents in a guest's write the host has refused. For U20 also of its keys. */
   readonly position?: number | undefined
   /** The user whom the rule `access` has refused. */
   readonly deniedUser?: string | undefined

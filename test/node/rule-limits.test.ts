@@ -8,9 +8,10 @@ import { testHost } from '../../platform/node/hosting/entry.ts'
 import type { Database } from '../../src/api/types.ts'
 import { encodeKey } from '../../src/core-ports/encoding/key.ts'
 import { encodeRange } from '../../src/core-ports/encoding/range.ts'
-import { Replay } from '../../src/sync/rules/replay.ts'
+import { Replay } from '../../src/sync/rules/legacy/replay.ts'
+import type { Write } from '../../src/sync/rules/ruled-write.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
-import { type Write, WriteRules } from '../../src/sync/rules/write-rules.ts'
+import { WriteRules } from '../../src/sync/rules/write-rules.ts'
 
 const collections = {
   loans: collection({

@@ -18,6 +18,7 @@ import { prefixBytes, rowsOf } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { type ForkedMerge, inRoom } from './forked-merge.ts'
 import { documentsOf } from './items.ts'
+import { Reordering } from './reordering.ts'
 import { catalogIn, noteBranch, roomRows } from './three-way.ts'
 
 const scannedAtOnce = 1000
@@ -93,9 +94,14 @@ class Sweep {
     }
   }
 
-  /** Deletes these keys. If the room refuses the write, each half is tried by itself. */
-  private async delete(collection: StoredCollection | undefined, keys: readonly Uint8Array[]): Promise<void> {
+  /** Deletes these keys. If the room refuses each order of them, each half is tried by itself. */
+  private async delete(
+    collection: StoredCollection | undefined,
+    given: readonly Uint8Array[],
+    order = new Reordering(given),
+  ): Promise<void> {
     const { merge } = this
+    const keys = order.items
     const name = collection?.name ?? ''
     let items: Item[] | undefined
     try {
@@ -116,6 +122,7 @@ class Sweep {
     } catch (error) {
       if (!merge.isRefusal(error)) throw error
       const tried = items?.map(({ key }) => key) ?? keys
+      if (order.advance(tried, error)) return this.delete(collection, given, order)
       if (tried.length > 1) {
         await this.delete(collection, tried.slice(0, tried.length >> 1))
         return this.delete(collection, tried.slice(tried.length >> 1))

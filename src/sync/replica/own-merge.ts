@@ -18,6 +18,7 @@ import { keyText } from '../../base/key-map.ts'
 import { finishBranch, repeatDeletions, withSpace } from '../../collections/transfer/deletions.ts'
 import { assertSameRoom, type ForkedMerge, inRoom, noteRefusals } from '../../collections/transfer/forked-merge.ts'
 import { addItems, isRefusal, mayPassLater, type Part, timeoutMs } from '../../collections/transfer/items.ts'
+import { Reordering } from '../../collections/transfer/reordering.ts'
 import { noteBranch } from '../../collections/transfer/three-way.ts'
 import { isUsers } from '../../core-ports/backup-rows.ts'
 import { encodeKey } from '../../core-ports/encoding/key.ts'
@@ -242,19 +243,21 @@ class Pass {
     }
   }
 
-  /** The host refuses a write as a whole. Then the halves are tried by themselves. */
+  /** The host refuses a write as a whole. If no other order helps, the halves are tried. */
   private async add(batch: MergeBatch): Promise<void> {
     const { core, onProgress } = this.host
     const { items } = batch
     let verdicts: readonly Verdict[] | undefined
+    const order = new Reordering(items)
     while (verdicts === undefined) {
+      const sent: Item[] = []
       try {
-        verdicts = await this.send(batch)
+        verdicts = await this.send({ ...batch, items: order.items }, sent)
       } catch (error) {
         if (limitOf(error) === 'writesPerSecond') await pause(core.clock, limitedMs)
         else if (!isAboutItems(this.host, error)) throw error
         else if (items.length === 1) verdicts = [[items[0]!, error]]
-        else {
+        else if (!order.advance(sent, error)) {
           await this.add({ ...batch, items: items.slice(0, items.length >> 1) })
           return this.add({ ...batch, items: items.slice(items.length >> 1) })
         }
@@ -271,7 +274,8 @@ class Pass {
     onProgress()
   }
 
-  private async send(batch: MergeBatch): Promise<readonly Verdict[]> {
+  /** @param sent Receives the items that the write has. */
+  private async send(batch: MergeBatch, sent: Item[]): Promise<readonly Verdict[]> {
     const { db, local, declared } = this.host
     const version = this.versionOf(this.states[0]!)
     // The version of a write of the store: no other attempt has it, in any tab.
@@ -281,7 +285,8 @@ class Pass {
     try {
       const outcomes = await addItems(tx as unknown as Part, batch, declared, this.merge?.fork)
       if (this.merge !== undefined) assertSameRoom(this.merge)
-      const keys = batch.items.filter((_, at) => outcomes[at]!.isAdded).map(item => this.keyOf(batch, item))
+      sent.push(...batch.items.filter((_, at) => outcomes[at]!.isAdded))
+      const keys = sent.map(item => this.keyOf(batch, item))
       if (keys.length > 0) {
         const checks = await unchangedIn(local, keys, version)
         if (checks.length < keys.length) throw overtaken()

@@ -16,7 +16,7 @@ import { type Addition, encodeInteger } from '../../raft-group/additions/additio
 import { ForGuest } from '../protocol/errors.ts'
 import type { WriteRequest } from '../protocol/requests.ts'
 import { firstOf, type ReadRights } from './read-rights.ts'
-import type { RuledOp } from './write-rules.ts'
+import type { RuledOp } from './ruled-write.ts'
 
 /** One instance per connection, which has one write at a time. Call the methods in order. */
 export class GuestAdditions {

@@ -28,7 +28,7 @@ import { isCatalog, isRow } from '../protocol/rows.ts'
 import type { Found } from './conditions.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { ReadRights } from './read-rights.ts'
-import type { ReplayedOp } from './replay-state.ts'
+import type { ReplayedOp, ReplayState } from './replay-state.ts'
 import { RuleCrash } from './rule-crash.ts'
 import type { Change } from './rules.ts'
 
@@ -122,6 +122,15 @@ export class DocumentWrites {
       this.ops.push(op)
       this.last.set(text, op)
     }
+  }
+
+  get definitions(): readonly Definition[] {
+    return this.host.documents?.definitions ?? []
+  }
+
+  /** The operations as they were sent, in the order of `changes`. */
+  get rows(): readonly CoreOp[] {
+    return this.ops.map(({ row }) => row)
   }
 
   /** For the rules. A look at a sent document validates it, and throws unless that succeeds. */
@@ -227,6 +236,16 @@ export class DocumentWrites {
   /** For a replay. Call it after `validate`. */
   get validated(): readonly ReplayedOp[] {
     return this.ops.map(op => ({ row: op.row, definition: op.definition, document: this.after(op) }))
+  }
+
+  /** Applies one operation in a replay. Call it after `validate`. @throws As `write`. */
+  async replayOne(position: number, state: ReplayState): Promise<void> {
+    const op = this.ops[position]!
+    try {
+      await state.apply({ row: op.row, definition: op.definition, document: this.after(op) })
+    } catch (error) {
+      throw isAboutDocument(error) ? this.refusalOf(op, error) : error
+    }
   }
 
   /** The references that this write adds to the collection. Call it after `validate`. */

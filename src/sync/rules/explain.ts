@@ -12,8 +12,9 @@ import { byKey, decodeInteger } from '../../raft-group/additions/addition.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { limitsOf } from './limits.ts'
 import { ReadRule } from './read-rule.ts'
+import type { Verdict, Write } from './ruled-write.ts'
 import { checkedRules, type Rules } from './rules.ts'
-import { type Verdict, type Write, WriteRules } from './write-rules.ts'
+import { WriteRules } from './write-rules.ts'
 
 export interface RulesTest {
   /** The id that the rules see, or also the claims of its token and its room (default: `test`). */

@@ -1,7 +1,7 @@
 /** What a host tells its operator at the start about the rights of members. */
 import { partsOf } from '../../core-ports/encoding/key.ts'
 import { shownKey } from '../../core-ports/options.ts'
-import { hasMembers, prefixBytes, type Rules } from './rules.ts'
+import { hasMembers, membersWriteOf, prefixBytes, type Rules } from './rules.ts'
 
 export interface MemberWarning {
   readonly message: string
@@ -9,9 +9,10 @@ export interface MemberWarning {
   readonly isLikelyMistake: boolean
 }
 
-/** @param rules Must have passed `checkedRules`. */
-export function* memberWarnings({ access, write, collections, members }: Rules): Iterable<MemberWarning> {
-  if (access === undefined || !hasMembers({ access })) return
+/** @param given Must have passed `checkedRules`. */
+export function* memberWarnings(given: Rules): Iterable<MemberWarning> {
+  const { write, collections, members } = given
+  if (!hasMembers(given)) return
   const rules = Object.values(write ?? {})
   const prefixes = rules.flatMap(({ prefix }) => (prefix === undefined ? [] : [prefixBytes(prefix, 'prefix')]))
   const coversAllKeys = prefixes.some(({ length }) => length === 0)
@@ -20,7 +21,7 @@ export function* memberWarnings({ access, write, collections, members }: Rules):
   if (prefixes.length === 0) open.push('all keys')
   else if (!coversAllKeys) open.push(`all keys outside ${prefixes.map(one => shownKey(partsOf(one))).join(', ')}`)
   if (uncovered.length > 0) open.push(`all documents of ${uncovered.map(name => `"${name}"`).join(', ')}`)
-  if (open.length > 0 && members?.write !== 'deny') {
+  if (open.length > 0 && membersWriteOf(given) === 'allow') {
     const why = coversAllKeys ? ' A rule with the prefix [] covers keys, and no documents.' : ''
     yield {
       message: `WARNING: members may read everything, and write ${open.join(', and ')}.${why} Set members: { write: 'deny' } in the rules to refuse the writes that no rule covers.`,

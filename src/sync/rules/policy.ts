@@ -5,12 +5,17 @@ import { runGuardedCall } from './legacy/call-runs.ts'
 import { warnIfFlat } from './legacy/flat-prefixes.ts'
 import { runGuardedRule } from './legacy/rule-runs.ts'
 import { tellsOfSystem } from './legacy/system-errors.ts'
+import { GuessingJudge } from './legacy/write-judge.ts'
 import type { RuleReader, RuleRun } from './rule-reader.ts'
+import type { RuledWrite, WriteJudge } from './ruled-write.ts'
 import type { Rules, RulesHost } from './rules.ts'
+import { StrictJudge } from './strict/write-judge.ts'
 
 export interface Policy {
   /** @throws What the rule throws, TypeError for a lookup, and ForGuest if the rule is slow. */
   runRule<R extends RuleReader>(host: RulesHost, who: Who, reader: R, rule: RuleRun<R>): Promise<unknown>
+  /** Says what the write rules of one attempt get, and when they run again. */
+  judgeWrite(write: RuledWrite): WriteJudge
   /** @throws What the call throws, and TypeError for a lookup, even if the call has caught that. */
   runCall(host: RulesHost, who: Who, call: CallRun): Promise<unknown>
   /** Sees the list that `read` has returned. True if no later list needs this check. */
@@ -23,10 +28,13 @@ export interface Policy {
 
 const legacy: Policy = {
   runRule: runGuardedRule,
+  judgeWrite: write => new GuessingJudge(write),
   runCall: runGuardedCall,
   checkPrefixes: warnIfFlat,
   isBug: tellsOfSystem,
   isForCaller: (error, reason) => !tellsOfSystem(error, reason),
 }
 
-export const policyOf = (_: Rules): Policy => legacy
+const strict: Policy = { ...legacy, judgeWrite: write => new StrictJudge(write, strict.runRule) }
+
+export const policyOf = (rules: Rules): Policy => (rules.strict === true ? strict : legacy)

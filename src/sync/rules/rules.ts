@@ -325,3 +325,7 @@ export const hasMembers = (rules: Pick<Rules, 'access'>): boolean => (accessIn(r
 /** `[]` is the prefix of all keys. @throws INVALID_KEY, TOO_LARGE */
 export const prefixBytes = (prefix: Key, name: string): Uint8Array =>
   isArray(prefix) && prefix.length === 0 ? new Uint8Array(0) : encodeKey(prefix, name)
+
+/** What decides about the writes of members that no rule covers. */
+export const membersWriteOf = ({ members, strict }: Rules): 'allow' | 'deny' =>
+  members?.write ?? (strict === true ? 'deny' : 'allow')

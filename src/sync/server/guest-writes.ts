@@ -41,9 +41,10 @@ import { asRefusal, writeOfDraft } from '../rules/drafted-writes.ts'
 import { writeOfIntent } from '../rules/intents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import { noRights, type ReadRule } from '../rules/read-rule.ts'
+import type { Write } from '../rules/ruled-write.ts'
 import { hasMembers, type Rules } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
-import type { Write, WriteRules } from '../rules/write-rules.ts'
+import type { WriteRules } from '../rules/write-rules.ts'
 import { assertClaim, watchInserts } from './call-claims.ts'
 import { type Caller, deriveIds, recordOf } from './call-ids.ts'
 import { changedBytes } from './changed-bytes.ts'
@@ -531,8 +532,9 @@ export class GuestWrites {
         nested.reads.nestIn(tx.reads)
         return work(nested)
       })
+    const write = { who, isMember, ops, sent: request.ops, state: tx, pause, dryRun }
     // The rule `read` runs in the transaction, so its result still holds at the commit (U6).
-    await writeRules.check({ who, isMember, ops, state: tx, pause, dryRun }, changed, () => readRule.decided(who, tx))
+    await writeRules.check(write, changed, () => readRule.decided(who, tx))
     changed.assertNotTaken(found)
     if (additions !== undefined) await this.additions.add(tx, additions)
     for (const op of [...own, ...notes]) tx.change(op)

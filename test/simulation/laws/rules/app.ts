@@ -4,7 +4,7 @@ import type { Change, RuleRead, Rules } from '../../../../src/sync/rules/rules.t
 import { thisBuild } from '../../mixed-builds.ts'
 import { limits, Site } from '../site.ts'
 import type { RuleCase } from './draw.ts'
-import { type Clause, type Name, quota, type Row, slotsMax } from './model.ts'
+import { type Clause, leadId, type Name, quota, type Row, slotsMax } from './model.ts'
 
 const schema = z.object({
   id: z.number(),
@@ -16,6 +16,8 @@ const schema = z.object({
 })
 
 interface Rows {
+  get(id: number): Promise<Row | undefined>
+  getMany(ids: readonly number[]): Promise<(Row | undefined)[]>
   find(query: object): Promise<Row[]>
   count(query?: object): Promise<number>
   total(name: string, values: unknown[]): Promise<number>
@@ -49,6 +51,16 @@ async function holds(clause: Clause, change: Change, read: RuleRead): Promise<bo
       const [newest] = await own.find({ orderBy: { slot: 'desc' }, limit: 1 })
       return newest === undefined || newest.slot < value.slot
     }
+    case 'lead':
+      return (await collections.seats.get(leadId))?.user === 'me'
+    case 'neighbours': {
+      const found = await own.getMany([-1, 1].map(step => Number(change.key[0]) + step))
+      return !value || !found.some(row => row?.isLead === value.isLead && row.user === value.user)
+    }
+    case 'included': {
+      const seats = (await collections.seats.find({ include: { team: true } })) as unknown as { team?: Row }[]
+      return seats.every(({ team }) => !team || team.id === change.key[0] || team.isLead !== value?.isLead)
+    }
   }
 }
 
@@ -74,7 +86,7 @@ export class RuledSite extends Site {
   }
 
   protected override rulesOf(): Rules {
-    const { role, policy } = this.drawn
+    const { role, policy, isStrict } = this.drawn
     const ruleOf = (collection: Name) => ({
       collection,
       async allow(_: unknown, change: Change, read: RuleRead) {
@@ -84,6 +96,7 @@ export class RuledSite extends Site {
     })
     return {
       version: 1,
+      ...(isStrict && { strict: true, visitors: true }),
       collections: this.collectionsOf(),
       access: () => (role === 'member' ? 'member' : 'guest'),
       read: () => (role === 'reader' ? { seats: { byUser: ['me'] } } : { teams: true, seats: true }),

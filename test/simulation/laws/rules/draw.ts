@@ -26,6 +26,7 @@ export interface RuleCase {
   /** A reader is a guest that may read only its own documents, and writes none. */
   readonly role: 'guest' | 'member' | 'reader'
   readonly policy: Policy
+  readonly isStrict?: true
   /** `code` is unique, and `team` is a reference. */
   readonly hasConstraints: boolean
   /** The columns of the one more index. */
@@ -90,3 +91,22 @@ export const ruleCases: fc.Arbitrary<RuleCase> = fc.record({
   writes: fc.array(write, { minLength: 1, maxLength: 40, size: 'max' }),
   queries: fc.array(query, { minLength: 1, maxLength: 5 }),
 })
+
+const byKey = fc.subarray<Clause>(['lead', 'neighbours', 'included'], { minLength: 1, maxLength: 2 })
+/** A query would have the rule run again anyway, so most rules read only by key. */
+const strictRule = fc.oneof(
+  byKey,
+  byKey,
+  rule,
+  fc.tuple(byKey, rule).map(both => both.flat()),
+)
+
+export const strictRuleCases: fc.Arbitrary<RuleCase> = fc
+  .tuple(ruleCases, fc.record({ teams: strictRule, seats: strictRule }))
+  .map(([drawn, policy]) => ({
+    ...drawn,
+    policy,
+    isStrict: true,
+    // `include` needs the reference.
+    hasConstraints: drawn.hasConstraints || [...policy.teams, ...policy.seats].includes('included'),
+  }))

@@ -13,6 +13,7 @@ import {
   type Op,
   type Row,
   type State,
+  strictVerdictOf,
   type Verdict,
   verdictOf,
 } from './model.ts'
@@ -63,8 +64,8 @@ class Run {
     this.drawn = drawn
     this.hasIndex = hasIndex
     this.site = new RuledSite(drawn, hasIndex)
-    const { role, policy, hasConstraints, index } = drawn
-    this.lines.push(JSON.stringify({ role, policy, hasConstraints, index: hasIndex ? index : undefined }))
+    const { role, policy, isStrict, hasConstraints, index } = drawn
+    this.lines.push(JSON.stringify({ role, policy, isStrict, hasConstraints, index: hasIndex ? index : undefined }))
   }
 
   async play(): Promise<this> {
@@ -119,7 +120,10 @@ class Run {
       if (fits && ('where' in write || allows(this.drawn.policy, this.state, op))) ops.push(op)
     }
     if (ops.length < 2) return
-    const verdict = verdictOf(this.drawn.policy, this.state, ops, write.kind === 'transaction')
+    const { policy, isStrict } = this.drawn
+    const verdict = isStrict
+      ? strictVerdictOf(policy, this.state, ops)
+      : verdictOf(policy, this.state, ops, write.kind === 'transaction')
     const outcome = await outcomeOf(() => send(db, write, ops))
     const isDone = 'result' in outcome
     this.verdicts.push(verdict)

@@ -22,12 +22,15 @@ export interface Op {
   readonly value: Row | undefined
 }
 
-export type Clause = 'owner' | 'role' | 'team' | 'quota' | 'total' | 'minimum' | 'overlap' | 'newest'
+export type Clause = 'owner' | 'role' | 'team' | 'quota' | 'total' | 'minimum' | 'overlap' | 'newest' | ByKey
+/** These read by `get`, `getMany` and `include`, which count only under `strict`. */
+type ByKey = 'lead' | 'neighbours' | 'included'
 /** A write needs all clauses of its collection. */
 export type Policy = Readonly<Record<Name, readonly Clause[]>>
 
 export const quota = 3
 export const slotsMax = 8
+export const leadId = 0
 
 export const applied = (state: State, { name, id, value }: Op): State => ({
   ...state,
@@ -56,6 +59,14 @@ function holds(clause: Clause, state: State, { name, id, value }: Op): boolean {
       return !ofUser.some(({ slot }) => slot === value?.slot)
     case 'newest':
       return !value || before !== undefined || rows.every(({ slot }) => slot < value.slot)
+    case 'lead':
+      return state.seats.some(seat => seat.id === leadId && seat.user === 'me')
+    case 'neighbours':
+      return !rows.some(row => Math.abs(row.id - id) === 1 && row.isLead === value?.isLead && row.user === value.user)
+    case 'included':
+      return state.seats.every(
+        seat => seat.team === id || !state.teams.some(team => team.id === seat.team && team.isLead === value?.isLead),
+      )
   }
 }
 
@@ -74,7 +85,20 @@ function refusedIn(policy: Policy, state: State, order: readonly Op[]): Op[] {
 const ordersOf = (ops: readonly Op[]): Op[][] =>
   ops.length === 0 ? [[]] : ops.flatMap(op => ordersOf(ops.filter(one => one !== op)).map(rest => [op, ...rest]))
 
-export type Verdict = 'allowed' | 'allowed in another order' | 'refused alone' | 'refused in every order' | 'either'
+export type Verdict =
+  | 'allowed'
+  | 'allowed in another order'
+  | 'refused alone'
+  | 'refused in every order'
+  | 'refused in its turn'
+  | 'either'
+
+/** Strict rules have one order, and no exemption. */
+export function strictVerdictOf(policy: Policy, state: State, ops: readonly Op[]): Verdict {
+  if (!ops.every(op => allows(policy, state, op))) return 'refused alone'
+  const passes = ops.every((op, at) => allows(policy, ops.slice(0, at).reduce(applied, state), op))
+  return passes ? 'allowed' : 'refused in its turn'
+}
 
 /** @param isOrdered The caller has chosen the order. A write by query may take any. */
 export function verdictOf(policy: Policy, state: State, ops: readonly Op[], isOrdered: boolean): Verdict {

@@ -8,15 +8,15 @@
  *      delete a tree from its leaves up. A deletion that is refused only for deletions in another
  *      collection passes, because no order may exist for a project and its memberships.
  */
-import { isInRange } from '../../base/bytes.ts'
-import { keyText } from '../../base/key-map.ts'
-import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
-import { encodeKey } from '../../core-ports/encoding/key.ts'
-import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import type { Clock } from '../../platform.ts'
-import { ForGuest, limited } from '../protocol/errors.ts'
-import { type ReplayedOp, ReplayState } from './replay-state.ts'
-import type { Fetched, Queried } from './rule-reader.ts'
+import { isInRange } from '../../../base/bytes.ts'
+import { keyText } from '../../../base/key-map.ts'
+import { encodeId, prefixBytes } from '../../../collections/format/layout.ts'
+import { encodeKey } from '../../../core-ports/encoding/key.ts'
+import type { CoreTransaction } from '../../../database/transaction/transaction.ts'
+import type { Clock } from '../../../platform.ts'
+import { ForGuest, limited } from '../../protocol/errors.ts'
+import { type ReplayedOp, ReplayState } from '../replay-state.ts'
+import type { Fetched, Queried } from '../rule-reader.ts'
 
 export interface Step extends ReplayedOp {
   /** The step's collection or, for a key, its rule. */

@@ -1,0 +1,27 @@
+/** The cases of one seed with strict rules. Tests also bundle this file with a planted flaw. */
+import fc from 'fast-check'
+import { thisBuild } from '../../mixed-builds.ts'
+import { preload } from '../site.ts'
+import { strictRuleCases } from './draw.ts'
+import { checkRuleLaws } from './laws.ts'
+import type { Verdict } from './model.ts'
+
+const casesPerSeed = 15
+
+/** Returns the model's verdict on each write. @throws Violation */
+export async function checkSeed(seed: number, options: { endOnFailure?: boolean } = {}): Promise<Verdict[]> {
+  await preload(thisBuild)
+  const verdicts: Verdict[] = []
+  const property = fc.asyncProperty(strictRuleCases, async drawn => {
+    verdicts.push(...(await checkRuleLaws(drawn)))
+  })
+  const { failed, errorInstance } = await fc.check(property, {
+    ...options,
+    seed,
+    numRuns: casesPerSeed,
+    unbiased: true,
+  })
+  // The transcript of the shrunk case says more than its seeds.
+  if (failed) throw errorInstance
+  return verdicts
+}
