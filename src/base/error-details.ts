@@ -15,6 +15,8 @@ export interface Details {
   readonly reason?: string | undefined
   /** The level that a call needs, and to which its room cannot rise. */
   readonly level?: number | undefined
+  /** Why a host has written nothing for an intent, before any rule for writes has run. */
+  readonly intent?: 'declined' | 'no-match' | undefined
   /** The state of a replica differs from that of its leader. */
   readonly isDiverged?: boolean | undefined
   /** The peer has no whole state to read, and gets one only while it can write. */

@@ -1,6 +1,6 @@
 /**
- * The only file that reads the text of errors. It is for senders that give nothing else: releases
- * up to 0.3, and platforms. All other code decides by codes and details (`error-details.ts`).
+ * The only file that reads the text of errors. It is for senders that give nothing else: former
+ * releases, and platforms. All other code decides by codes and details (`error-details.ts`).
  */
 import type { Details } from './error-details.ts'
 
@@ -14,6 +14,12 @@ export function legacyDetails({ code, message }: { readonly code: string; readon
   const level = code === 'VERSION_MISMATCH' && /^this call needs level (\d+)/.exec(message)
   return level ? { level: Number(level[1]) } : {}
 }
+
+/** The ABSENT for a query without a match. Pages of 0.6 compare it, so it must stay as it is. */
+export const noMatchText = 'no match'
+
+/** A host of 0.6 sends that error without the detail `intent`. */
+export const saysNoMatch = ({ message }: Error): boolean => message === noMatchText
 
 /** `fetch` throws a plain TypeError. These are its texts in Node, Chromium, Firefox and WebKit. */
 export const isFailedFetch = (message: unknown): boolean =>

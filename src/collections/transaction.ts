@@ -187,8 +187,10 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   /** @throws VALIDATION for an unknown total or wrong values, and as `Transaction.get`. */
   total(name: string, values?: readonly unknown[], options?: Options): Promise<number | bigint> {
     return this.lookUp(async () => {
+      const failure = this.failureOf({ total: name, values })
+      if (failure !== undefined) return failure
       const asked = askedOf(this.definition, name, values)
-      return this.failureOf({ total: name, values }) ?? this.read(options, state => totalOf(state, asked))
+      return this.read(options, state => totalOf(state, asked))
     })
   }
 
@@ -314,7 +316,7 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   }
 
   private failureOf(lookup: Lookup): Promise<never> | undefined {
-    this.failure = this.part.access.defaults?.defaults.onLookup?.(this.definition.name, lookup)
+    this.failure = this.part.access.defaults?.defaults.onLookup?.(this.definition, lookup)
     return this.failure
   }
 

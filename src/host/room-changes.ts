@@ -26,6 +26,7 @@ import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { randomId } from '../peer-files/store.ts'
 import type { Cancel } from '../platform.ts'
 import { isTransient } from '../sync/protocol/errors.ts'
+import { policyOf } from '../sync/rules/policy.ts'
 import type { RoomHost } from './awake-room.ts'
 import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
@@ -283,7 +284,8 @@ export class RoomChanges {
     await fill?.(room)
     const who = { id: 'member', claims: {}, ...given, room: room.name }
     await room.db.transaction(async tx => {
-      if (fill === undefined) await this.host.rules.setUp?.(calledBy(tx, who), who)
+      const { rules } = this.host
+      if (fill === undefined) await policyOf(rules).runIn(tx, () => rules.setUp?.(calledBy(tx, who), who))
       ;(tx as unknown as CoreTransaction).change(markerOf(room.id))
     })
   }

@@ -9,6 +9,7 @@ import { EntryReader } from '../core-ports/entries.ts'
 import { shown } from '../core-ports/options.ts'
 import { nextStops, rowsOf, scanTimers } from '../core-ports/timer-rows.ts'
 import { hasTimerCode } from '../database/options/open-options.ts'
+import { jobsOf } from '../sync/rules/policy.ts'
 import type { Rules } from '../sync/rules/rules.ts'
 import { timerShareOf } from '../sync/server/fair/tenants.ts'
 import { newerRules } from '../sync/server/guest-rows.ts'
@@ -39,7 +40,8 @@ const creatorShareOf = ({ row: { creator } }: AwakeRoom): number | undefined =>
 
 /** One for each host. */
 export function roomTimers(host: TimersHost, newAborter: () => Aborter): MakeService {
-  const { jobs, actions } = host.rules
+  const { actions } = host.rules
+  const jobs = jobsOf(host.rules)
   const names = new Set(Object.keys({ ...jobs, ...actions }))
   const reported = new Set<string>()
   const reportUnknown = (room: AwakeRoom, name: string): void => {

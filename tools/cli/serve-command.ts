@@ -25,8 +25,10 @@ import {
   guestPath,
   hasMembers,
   isGuestPath,
+  jobsOf,
   memberWarnings,
   newerRules,
+  policyOf,
 } from '../../platform/node/guests/server.ts'
 import { nextTurn, nodeRandom } from '../../platform/node/host.ts'
 import { schemaOperations } from '../../platform/node/hosting/schemas.ts'
@@ -195,6 +197,8 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
       ...(metrics.url === undefined ? [] : [`  metrics     ${metrics.url}`]),
     ])
     for (const { message } of rules ? memberWarnings(rules.rules) : []) tell('guests', { message }, [message])
+    const notice = rules && policyOf(rules.rules).notice
+    if (notice !== undefined) output.note(notice)
     const kept = db.status().history
     if (kept !== undefined && kept.bytesMax === undefined) tell('history', { bytes: kept.bytes }, [unlimited])
     const unsubscribe = db.cluster.subscribe(changesOf(tell))
@@ -204,7 +208,12 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     const onJoined = async (): Promise<void> => {
       void guests?.open()
       if (rules !== undefined && hasTimerCode(rules.rules))
-        timers ??= await runTimers(db, core, { ...rules.rules, stop: newerRules(rules.rules.version) }, onEvent)
+        timers ??= await runTimers(
+          db,
+          core,
+          { ...rules.rules, jobs: jobsOf(rules.rules), stop: newerRules(rules.rules.version) },
+          onEvent,
+        )
       const { link, role, tcp } = options
       // A member that joins by the link of its room remembers it.
       if (link !== undefined) await db.cluster.join(link, { role, tcp })

@@ -12,8 +12,10 @@ import {
   GuestHost,
   type GuestHostOptions,
   hasMembers,
+  jobsOf,
   memberWarnings,
   newerRules,
+  policyOf,
   refusal,
   rulesOf,
 } from '../../../src/sync/server/guest-host.ts'
@@ -114,4 +116,4 @@ export async function collectionsOf(
   return layer
 }
 
-export { hasMembers, memberWarnings, newerRules, rulesOf }
+export { hasMembers, jobsOf, memberWarnings, newerRules, policyOf, rulesOf }

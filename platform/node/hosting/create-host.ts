@@ -33,6 +33,7 @@ import { openLocalCore } from '../../../src/peer-core/local-core.ts'
 import type { Clock, Platform } from '../../../src/platform.ts'
 import { CacheBudget } from '../../../src/storage/buffer-pool/cache-budget.ts'
 import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'
+import { policyOf } from '../../../src/sync/rules/policy.ts'
 import { checkedRules, type Rules } from '../../../src/sync/rules/rules.ts'
 import { draftsInMemory } from '../guests/open.ts'
 import { cacheBytesOf, nextTurn, nodeClock, nodeRandom, nodeWebAssembly } from '../host.ts'
@@ -211,6 +212,8 @@ export async function createHost(options: HostOptions): Promise<Host> {
   const fewFiles = openFilesWarning({ ...hostLimitsDefault, ...limits })
   if (fewFiles !== undefined) report(fewFiles, undefined)
 
+  const notice = given.rules && policyOf(rules).notice
+  if (notice !== undefined) console.warn(`harmonydb host: ${notice}`)
   for (const message of migrationWarnings(definitions)) console.warn(`harmonydb host: ${message}`)
   for (const { message, isLikelyMistake } of memberWarnings(rules)) {
     // Apps raise alarms in `onError`, and permissive rules may be intentional.

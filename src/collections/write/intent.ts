@@ -41,9 +41,6 @@ export interface IntentTarget {
 
 export type Matches = readonly [count: number, bytes: number]
 
-/** The message of the ABSENT with which a host answers a query without a match. */
-export const noMatch = 'no match'
-
 /** What has to be equal in the definitions of the page and of the host. */
 export function termsOf({ version, key, indexes }: Definition, query: GivenQuery = {}): string {
   const named = indexes.filter(one => one.name === query.index || (one.words && query.match !== undefined))

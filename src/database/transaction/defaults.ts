@@ -98,6 +98,12 @@ export type Lookup =
   | { readonly query: unknown; readonly isWrite?: true }
   | { readonly total: unknown; readonly values: unknown }
 
+interface LookedUp {
+  readonly name: string
+  /** The name of the field with the id. */
+  readonly key: string
+}
+
 export class TransactionDefaults {
   /** The defaults of an earlier run. Set them before the first write. */
   earlier: readonly FilledDefaults[] = []
@@ -106,10 +112,12 @@ export class TransactionDefaults {
   /** Called for the document of each insert and put. */
   onInsert: ((insert: Insert, wasAbsent: boolean) => void) | undefined
   /**
-   * Sees each query, write by query and total of a server function (U17). It may throw, or return
-   * a later failure in the place of the lookup.
+   * Sees each query, write by query and total of a server function (U17, U22). It may throw, or
+   * return a failure in the place of the lookup.
    */
-  declare onLookup: ((collection: string, lookup: Lookup) => Promise<never> | undefined) | undefined
+  declare onLookup: ((collection: LookedUp, lookup: Lookup) => Promise<never> | undefined) | undefined
+  /** Sees the range of each scan of a server function (U22). It may throw. */
+  declare onScan: ((range: unknown) => void) | undefined
   /** Set if a page with other schemas may have called the function. */
   author: AuthorCheck | undefined
   /** Derives the key of a timer from its encoded content (TIME7). Default: a random key. */

@@ -75,6 +75,11 @@ export abstract class TransactionPart extends ReadableSource {
     return this.documents.collections
   }
 
+  override scan<V = unknown>(...given: Parameters<ReadableSource['scan']>) {
+    this.whole.defaults.onScan?.(given[0])
+    return super.scan<V>(...given)
+  }
+
   /** For collections that the application has not declared. */
   access(): TransactionAccess {
     const { ref, reads, writes, whole } = this

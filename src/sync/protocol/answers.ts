@@ -536,6 +536,7 @@ const typeOfDetail = {
   deniedUser: 'string',
   reason: 'string',
   level: 'number',
+  intent: 'string',
   isDiverged: 'boolean',
   awaitsData: 'boolean',
 }

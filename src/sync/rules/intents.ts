@@ -8,6 +8,8 @@
  */
 
 import { concatBytes } from '../../base/bytes.ts'
+import { detailsOf, withDetails } from '../../base/error-details.ts'
+import { noMatchText } from '../../base/error-text.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { CatalogMemory } from '../../collections/format/known-catalog.ts'
 import { valueAt } from '../../collections/format/values.ts'
@@ -19,7 +21,7 @@ import { isBounded } from '../../collections/totals/declared.ts'
 import { shareOf, stepsOf } from '../../collections/totals/shares.ts'
 import { matchesIn, type QueryWrite } from '../../collections/write/by-query/query-write.ts'
 import { strictQuery } from '../../collections/write/by-query/strict-query.ts'
-import { type Intent, type Matches, noMatch, termsOf } from '../../collections/write/intent.ts'
+import { type Intent, type Matches, termsOf } from '../../collections/write/intent.ts'
 import { guestResultsMax } from '../../collections/write/write.ts'
 import { conflict } from '../../core-ports/conflicts.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
@@ -65,12 +67,14 @@ export interface Resolved {
   result(): Uint8Array
 }
 
-const leftToPage = 'the host leaves this write to the page'
-const declined = (): ForGuest => new ForGuest(conflict(leftToPage))
+const declined = (): ForGuest =>
+  new ForGuest(withDetails(conflict('the host leaves this write to the page'), { intent: 'declined' }))
+const noMatch = (): ForGuest =>
+  new ForGuest(withDetails(new HarmonyError('ABSENT', noMatchText), { intent: 'no-match' }))
 
 /** Whether an intent has ended before any rule for writes has run. */
 export const isNoWrite = (error: unknown): boolean =>
-  error instanceof ForGuest && [leftToPage, noMatch].includes(error.error.message)
+  error instanceof ForGuest && detailsOf(error.error).intent !== undefined
 
 /** @throws ForGuest, with ABSENT for a query without a match, and the errors of the database. */
 export async function writeOfIntent(host: IntentHost, run: Run, request: WriteRequest): Promise<Resolved> {
@@ -80,7 +84,7 @@ export async function writeOfIntent(host: IntentHost, run: Run, request: WriteRe
     throw isTransient(reason) && (!isHarmonyError(reason, 'CONFLICT') || reason.retryable) ? error : declined()
   })
   // No rule would allow such a write, so it must not leave rows in the ledger.
-  if (resolved.write.ops.length === 0) throw new ForGuest(new HarmonyError('ABSENT', noMatch))
+  if (resolved.write.ops.length === 0) throw noMatch()
   return resolved
 }
 

@@ -92,7 +92,7 @@ export function firstOf<T>(
   return undefined
 }
 
-const isScope = (given: unknown): given is ReadScope =>
+export const isScope = (given: unknown): given is ReadScope =>
   typeof given === 'object' && given !== null && !isArray(given) && !ArrayBuffer.isView(given)
 
 function shownBytes(bytes: Uint8Array): string {

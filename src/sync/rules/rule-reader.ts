@@ -15,6 +15,12 @@ const ownCollections: CollectionsIn = state => (state as Partial<RuleState>).col
 /** A rule has no use for the other options of a read. */
 const including = (options: object | undefined): object => ({ include: Object(options).include })
 
+/** A rule may first await its other reads. An unhandled rejection could end the process. */
+export function handled<T>(lookup: Promise<T>): Promise<T> {
+  lookup.catch(() => {})
+  return lookup
+}
+
 const noKeys: Range = { start: 0, end: 0 }
 
 /** What a query, a total or a scan depends on: the name of a collection, or a range of keys. */
@@ -101,16 +107,20 @@ export class RuleReader implements RuleState {
           get: (id: KeyPart, options?: object) => fetching(name, [id], () => of.get(id, including(options))),
           getMany: (ids: readonly KeyPart[], options?: object) =>
             fetching(name, ids, () => of.getMany(ids, including(options))),
-          find: (query?: object) => querying(name, { query }, async one => (one ? of.find(one.query) : [])),
+          find: (query?: object) => handled(querying(name, { query }, async one => (one ? of.find(one.query) : []))),
           page: (query?: object) =>
-            querying(name, { query }, async one => (one ? of.page(one.query) : { documents: [], cursor: null })),
+            handled(
+              querying(name, { query }, async one => (one ? of.page(one.query) : { documents: [], cursor: null })),
+            ),
           explain: query => counting(1, () => of.explain(query)),
-          count: query => querying(name, { query }, async one => (one ? of.count(one.query) : 0)),
+          count: query => handled(querying(name, { query }, async one => (one ? of.count(one.query) : 0))),
           total: (total, values) =>
-            querying(name, { total, values }, async one => {
-              const amount = await of.total(total, values)
-              return one ? amount : typeof amount === 'bigint' ? 0n : 0
-            }),
+            handled(
+              querying(name, { total, values }, async one => {
+                const amount = await of.total(total, values)
+                return one ? amount : typeof amount === 'bigint' ? 0n : 0
+              }),
+            ),
         } satisfies typeof of,
       ]),
     )

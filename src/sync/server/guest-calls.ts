@@ -21,7 +21,6 @@ import type { CallRequest } from '../protocol/requests.ts'
 import type { DryRun } from '../rules/call-run.ts'
 import { inTime } from '../rules/in-time.ts'
 import { type Policy, policyOf } from '../rules/policy.ts'
-import { RuleCrash } from '../rules/rule-crash.ts'
 import type { RulesHost } from '../rules/rules.ts'
 import { noArgument } from '../rules/strict/no-argument.ts'
 import { timerShareOf } from './fair/tenants.ts'
@@ -93,9 +92,11 @@ export class GuestCalls {
     try {
       return await this.encoded(result, name)
     } catch (error) {
+      const cause = error instanceof ForGuest ? error.error : error
       // A mutator may end with any expression: the drafts of 0.2 had no results.
-      if (typeof call === 'function' && direct === undefined) return new Uint8Array(0)
-      this.host.report(error instanceof ForGuest ? error.error : error)
+      const isOptional = typeof call === 'function' || this.policy.dropsResult(cause)
+      if (isOptional && direct === undefined) return new Uint8Array(0)
+      this.host.report(cause)
       throw error instanceof ForGuest ? error : new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
     }
   }
@@ -145,9 +146,9 @@ export class GuestCalls {
   refusalOf(error: unknown, name: string): ForGuest | undefined {
     const reason = error instanceof ForGuest ? undefined : refusalOf(error)
     if (reason === undefined) return undefined
-    if (this.policy.isForCaller(error, reason))
-      return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
-    this.host.report(new RuleCrash(`the function "${name}" has failed`, error))
+    const crash = this.policy.crashOf(`the function "${name}"`, error, reason)
+    if (crash === undefined) return new ForGuest(withReason(refusedBy(codeOf(error), reason), ownMessageOf(error)))
+    this.host.report(crash)
     return new ForGuest(new HarmonyError('REFUSED', `${name} has failed`))
   }
 }

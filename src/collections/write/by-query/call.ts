@@ -7,6 +7,7 @@
  */
 import type { QueryWriteOptions } from '../../../api/collection-types.ts'
 import { detailsOf, withDetails } from '../../../base/error-details.ts'
+import { saysNoMatch } from '../../../base/error-text.ts'
 import { HarmonyError, isHarmonyError } from '../../../base/errors.ts'
 import { batchOpsMax } from '../../../core-ports/limits.ts'
 import { documentWriteNames, optionsOf } from '../../../core-ports/option-names.ts'
@@ -20,7 +21,7 @@ import { innerCall } from '../../../database/transaction/inner-writes.ts'
 import type { Fields } from '../../format/layout.ts'
 import type { Definition } from '../../schema/definitions.ts'
 import type { CollectionSpace } from '../../space.ts'
-import { type Intent, type Matches, noMatch } from '../intent.ts'
+import type { Intent, Matches } from '../intent.ts'
 import { lookAtCatalog } from '../write.ts'
 import { PatientSource } from './patient-source.ts'
 import { type QueryWrite, type QueryWriter, type QueryWritten, selectedIn } from './query-write.ts'
@@ -220,7 +221,7 @@ export class QueryCall {
       const [count, bytes] = done.result as Matches
       return { count, keys: count * (1 + this.definition.indexes.length), bytes }
     } catch (error) {
-      if (isHarmonyError(error, 'ABSENT') && error.message === noMatch) return { count: 0, keys: 0, bytes: 0 }
+      if (isNoMatch(error)) return { count: 0, keys: 0, bytes: 0 }
       throw error
     }
   }
@@ -244,6 +245,9 @@ export class QueryCall {
     return withDetails(new HarmonyError(code, `${cause.message}. ${outcome}`, details), detailsOf(cause))
   }
 }
+
+const isNoMatch = (error: unknown): boolean =>
+  isHarmonyError(error, 'ABSENT') && (detailsOf(error).intent === 'no-match' || saysNoMatch(error))
 
 function reportingAsync(write: QueryWrite, onAsync: (result: Promise<unknown>) => void): QueryWrite {
   if (typeof write.change !== 'function') return write

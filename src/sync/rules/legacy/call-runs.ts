@@ -12,8 +12,8 @@ import type { Lookups } from './lookups.ts'
 export function runGuardedCall(host: GuardHost, who: Who, call: CallRun): Promise<unknown> {
   const { what, source, tx, dryRun, code, timed } = call
   const runIn = (one: CoreTransaction, caller: Who, lookups: Lookups) => {
-    one.defaults.onLookup = (collection, lookup) =>
-      lookups.check(lookup, collection) === undefined ? endOfRun(host, one) : undefined
+    one.defaults.onLookup = ({ name }, lookup) =>
+      lookups.check(lookup, name) === undefined ? endOfRun(host, one) : undefined
     return code(one, caller, startOfCallSite)
   }
   const again = async (caller: Who, lookups: Lookups): Promise<void> => {

@@ -8,7 +8,7 @@ import { encodeKey } from '../../../core-ports/encoding/key.ts'
 import { encodeRange } from '../../../core-ports/encoding/range.ts'
 import { isArray } from '../../../core-ports/options.ts'
 import { originOf } from '../../../database/equal-results.ts'
-import type { RuleReader } from '../rule-reader.ts'
+import { handled, type RuleReader } from '../rule-reader.ts'
 import type { RuleState } from '../rules.ts'
 import type { FirstChanges } from './first-changes.ts'
 
@@ -71,11 +71,13 @@ export class TracedReads {
           for (const row of rowsOf(result)) this.noteEach(to, [fieldOf(originOf(row), on[0]!)].flat())
         return result
       }
-      return read.then(noteIncluded, error => {
-        // It may have failed at any of them.
-        for (const { to } of references) this.noteAll(to!)
-        throw error
-      })
+      return handled(
+        read.then(noteIncluded, error => {
+          // It may have failed at any of them.
+          for (const { to } of references) this.noteAll(to!)
+          throw error
+        }),
+      )
     }
     const querying = <T>(read: Promise<T>): Promise<T> => {
       this.noteAll(name)
