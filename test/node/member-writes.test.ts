@@ -93,5 +93,5 @@ test.each<[object, RegExp[]]>([
   onTestFinished(() => warn.mockRestore())
   await using hosted = await startHosted({ ...rules, ...more }, { onError: error => reports.push(String(error)) })
   for (const room of ['a', 'b']) await hosted.host.rooms.create(room)
-  expect(reports).toEqual(expected.map(text => expect.stringMatching(text)))
+  expect(reports).toEqual(['lack strict', ...expected].map(text => expect.stringMatching(text)))
 })

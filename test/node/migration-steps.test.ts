@@ -157,7 +157,9 @@ test('a host warns once of a migrate that cannot tell its versions apart', async
     await host.rooms.create(room)
     await host.use(room, db => db.collections.items.count())
   }
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('write migrate(old, from)')]])
+  expect(warn.mock.calls).toEqual(
+    ['lack strict', 'write migrate(old, from)'].map(text => [expect.stringContaining(text)]),
+  )
 })
 
 test.each(['binary', 'jsonl'] as const)('a %s backup of the former release is migrated', async format => {

@@ -251,6 +251,67 @@ function searchedBy(node: ts.Node): ts.Node | undefined {
   return /^(includes|startsWith|endsWith|match|matchAll|search|indexOf)$/.test(name.text) ? expression : undefined
 }
 
+/** The files that may read source text or stack traces, each with its reason. */
+const mayIntrospect: Readonly<Record<string, string>> = {
+  'src/collections/legacy/probes.ts': 'frozen: infers what `migrate` does with a field',
+  'src/collections/legacy/step-fields.ts': 'frozen: hands the source of `migrate` to the probes',
+  'src/sync/rules/legacy/empty-claims.ts': 'frozen: infers whether a rule means an empty claim',
+  'src/sync/rules/legacy/call-site.ts': 'frozen: tells the lookups of a rule apart',
+  'src/sync/rules/legacy/system-errors.ts': 'frozen: recognizes the errors of Node',
+  'src/base/error-text.ts': 'has that test for the frozen folder',
+  'platform/node/hosting/testing/rules-under-test.ts': 'hands the source of a rule to the frozen folder',
+  'src/database/transaction/inner-writes.ts': 'samples the runs of each function, and shows where a warning arose',
+  'src/base/errors.ts': 'carries a stack to another thread',
+  'src/rpc/protocol.ts': 'carries the stack of a bug to another thread',
+  'tools/cli/exit-status.ts': 'prints a stack',
+  'tools/cli/app-errors.ts': "prints a stack, and tells a bug of ours from the app's",
+}
+
+const stackNames = new Set(['stack', 'stackTraceLimit', 'prepareStackTrace', 'captureStackTrace'])
+/** The names of values that are functions, whatever their declared type is. */
+const functionName = /(^|\.)(fn|migrate|allow|callback|listener)$|^this\.source$/
+
+/**
+ * A minifier, a wrapper or another engine changes source text and stack traces, so no decision may
+ * rest on them. The simulated runs only print stacks.
+ */
+export function introspection(tree: Tree): Violation[] {
+  return inCode(
+    tree,
+    path => isProduct(path) && !path.startsWith('tools/runs/') && !(path in mayIntrospect),
+    (node, report, { code }) => {
+      const member = ts.isPropertyAccessExpression(node) ? node.name : undefined
+      const bound = ts.isBindingElement(node) ? (node.propertyName ?? node.name) : undefined
+      if (stackNames.has((member ?? bound)?.getText(code) ?? '')) report(node, 'do not read stack traces')
+      const text = stringified(node)?.getText(code)
+      if (text !== undefined && (text === 'Function.prototype' || functionName.test(text) || isFunctionIn(code!, text)))
+        report(node, 'do not read the source text of a function')
+    },
+  )
+}
+
+/** The value that `String(x)`, `x.toString` or a template with nothing else turns into text. */
+function stringified(node: ts.Node): ts.Expression | undefined {
+  if (ts.isPropertyAccessExpression(node)) return node.name.text === 'toString' ? node.expression : undefined
+  if (ts.isCallExpression(node))
+    return ts.isIdentifier(node.expression) && node.expression.text === 'String' ? node.arguments[0] : undefined
+  if (!ts.isTemplateExpression(node)) return undefined
+  const [span, other] = node.templateSpans
+  return other === undefined && node.head.text + span!.literal.text === '' ? span!.expression : undefined
+}
+
+/** Without a type checker: whether the file calls this value, or declares it as a function. */
+function isFunctionIn(code: ts.SourceFile, name: string): boolean {
+  let found = false
+  visit(code, node => {
+    if (ts.isCallExpression(node)) found ||= node.expression.getText(code) === name
+    if (ts.isFunctionDeclaration(node)) found ||= node.name?.text === name
+    if ((ts.isParameter(node) || ts.isVariableDeclaration(node)) && node.name.getText(code) === name)
+      found ||= [node.type, node.initializer].some(one => one !== undefined && ts.isFunctionLike(one))
+  })
+  return found
+}
+
 const uncheckedBy = ['ignore', 'nocheck'].map(word => `@ts-${word}`)
 const unfinished = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X', 'HA' + 'CK'].join('|')})\\b`)
 

@@ -10,6 +10,7 @@ import {
   bannedConstructs,
   barrels,
   emptyFileNames,
+  introspection,
   machinePaths,
   missingHeaders,
   parsedErrors,
@@ -54,6 +55,22 @@ const rules: readonly Rule[] = [
       `e.message === 'a b'`,
     ].map(text => ({
       files: { 'src/a.ts': text, 'src/b.ts': 'show(error.message)', 'src/base/error-text.ts': text },
+      breaks: ['src/a.ts:1'],
+    })),
+  },
+  {
+    title: 'few files read source text or stack traces',
+    check: introspection,
+    samples: [
+      'Function.prototype.toString.call(a)',
+      'String(fn)',
+      'rule.allow.toString()',
+      mark('const f = (a: () => void) => `$', '{a}`'),
+      'a(String(a))',
+      'new Error().stack',
+      'const { stack } = error',
+    ].map(text => ({
+      files: { 'src/a.ts': text, 'src/b.ts': 'String(a) + b.toString()', 'src/sync/rules/legacy/call-site.ts': text },
       breaks: ['src/a.ts:1'],
     })),
   },
