@@ -49,6 +49,8 @@ const comparedLinesMax = 4000
 export default defineConfig({
   test: {
     pool: 'forks',
+    // Each host of rules without `strict` prints this notice.
+    onConsoleLog: text => !/^harmonydb host: these rules lack strict.*\n?$/.test(text),
     environment: process.env.NODE_V8_COVERAGE ? './test/runner/coverage-environment.mjs' : 'node',
     diff: { truncateThreshold: comparedLinesMax },
     // The default leaves one core idle, but most tests wait more than they compute.

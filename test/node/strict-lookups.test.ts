@@ -22,7 +22,7 @@ const collections = {
   }),
 }
 const claims = z.object({ email: z.string().optional(), rights: z.object({ edit: z.boolean() }).optional() })
-const strict = { version: 1, strict: true, access: 'guest', claims, collections } as const
+const strict = { version: 1, strict: true, access: () => 'guest' as const, claims, collections }
 const ada = { email: 'ada@example.org' }
 
 type Method = 'find' | 'page' | 'count' | 'total' | 'insert' | 'putMany' | 'updateMany' | 'deleteMany'
@@ -148,7 +148,7 @@ test('a caught lookup fails a job, setUp, a draft and testRules', async () => {
 
   const advice = 'in a lookup of "orders"; check the value first, or leave the condition out, as in { ...(id'
   await expect(testHost({ ...strict, setUp: (tx: Transaction) => look(tx) })).rejects.toThrow(advice)
-  const allow = (who: Who, _: unknown, read: never) => caught(read, emailOf(who)).then(() => true)
+  const allow = (who: Who, _: unknown, read: Parameters<Look>[0]) => caught(read, emailOf(who)).then(() => true)
   const write = { type: 'put', key: 'a', value: 1 } as const
   const tested = testRules({ ...strict, write: { all: { prefix: [], allow } } } as Rules, { who: 'app:eve', write })
   await expect(tested).rejects.toThrow(advice)
@@ -251,7 +251,12 @@ test('a draft commits without a result that is too large, and a direct call does
 test('a visitor gets no rows over HTTP, and only rules without strict get a notice', async () => {
   using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   const mine: Code = tx => ordersIn(tx).find({ where: { customer: tx.who.claims.email } })
-  await using hosted = await startHosted({ ...strict, visitors: ['mine'], calls: callsOf({ mine }) })
+  await using hosted = await startHosted({
+    ...strict,
+    members: { write: 'deny' },
+    visitors: ['mine'],
+    calls: callsOf({ mine }),
+  })
   await hosted.host.rooms.create('shop')
   const { body } = await post(`${hosted.url}/rooms/shop/calls/mine`)
   expect(JSON.stringify(body)).toContain('mine has failed')
@@ -279,12 +284,14 @@ test('serve fails a strict job at its lookup', async () => {
   await host.line(line => (line.includes('start is undefined in a scan') ? line : undefined), 'the failure')
 })
 
-test.each([true, false])('only rules without strict execute the frozen folder, strict: %s', async isStrict => {
+// `watchCalls` would reset the counters of `npm run coverage`.
+const watching = test.skipIf(process.env.npm_lifecycle_event === 'coverage')
+
+watching.each([true, false])('only rules without strict execute the frozen folder, strict: %s', async isStrict => {
   const executed = await watchCalls('/sync/rules/legacy/')
   const fail = () => Promise.reject(new Error('no'))
   const { host, db, call } = await start({
     ...(isStrict ? {} : { strict: undefined, claims: undefined }),
-    access: () => 'guest',
     read: () => [['a']],
     write: {
       all: { prefix: [], allow: (_: Who, __: unknown, read: never) => count(read, null as never).then(Boolean) },
