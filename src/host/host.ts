@@ -12,7 +12,8 @@ import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/
 import { inTime } from '../sync/rules/in-time.ts'
 import { limitsOf } from '../sync/rules/limits.ts'
 import { RuleCrash } from '../sync/rules/rule-crash.ts'
-import { hasMembers, type Rules } from '../sync/rules/rules.ts'
+import { hasMembers, type Rules, type RulesHost } from '../sync/rules/rules.ts'
+import { assertEntered, identityOf } from '../sync/rules/strict/identity.ts'
 import { FairSemaphore } from '../sync/server/fair/semaphore.ts'
 import { OwnTurns } from '../sync/server/own-turns.ts'
 import { SharedRuns } from '../timers/runner.ts'
@@ -93,6 +94,7 @@ export class HostCore implements RoomsHost {
   registry!: Registry
   services: readonly MakeService[] = []
   hasStarted = false
+  private readonly rulesHost: RulesHost
   private readonly options: HostCoreOptions
   private readonly opening: Readonly<Record<keyof typeof openingMax, FairSemaphore>>
   /** The rooms whose stores are open or opening, by name. */
@@ -141,12 +143,14 @@ export class HostCore implements RoomsHost {
     this.options = options
     this.platform = platform
     this.rules = options.rules
+    const limits = limitsOf(this.rules.guests?.limits)
+    this.rulesHost = { rules: this.rules, limits, clock: platform.clock, report: error => this.report(error) }
     this.keys = new HostKeys(options.keys, platform.random)
     this.limits = { ...hostLimitsDefault, ...options.limits }
     this.roomLimits = { ...roomLimitsDefault, ...options.roomLimits }
     this.actionRooms = new ActionRooms(this.limits.awakeMax)
     this.rooms = roomsOf(this)
-    this.turns = new OwnTurns(platform.clock, platform.nextTurn, limitsOf(this.rules.guests?.limits).turnMs)
+    this.turns = new OwnTurns(platform.clock, platform.nextTurn, limits.turnMs)
     this.list = list
     this.space = new DiskSpace(platform.disk, error => this.report(error))
     const busy = () => new HarmonyError('TIMEOUT', 'the host is busy opening other rooms; retry')
@@ -373,7 +377,7 @@ export class HostCore implements RoomsHost {
   }
 
   /**
-   * Wakes a room that is `ready`. The caller has checked the user's token.
+   * Wakes a room that is `ready`. The caller has checked the user's token, and `who` has entered.
    * @param visitor With `create`, a missing room is created if the rule `create` allows it.
    * @throws ABSENT, FORBIDDEN, REFUSED (`setUp`), QUOTA, TIMEOUT, CORRUPT, VALIDATION, CLOSED.
    */
@@ -387,16 +391,27 @@ export class HostCore implements RoomsHost {
         const found = await this.holdNamed(roomNameOf(name), tenant)
         if (found !== undefined) return found
         if (create !== true || who === undefined) throw noRoom(name)
-        const hold = await this.createFor({ ...who, room: name }, name, tenant)
+        const hold = await this.createFor(who.room === name ? who : { ...who, room: name }, name, tenant)
         if (hold !== undefined) return hold
       }
     })
   }
 
-  /** @throws EXISTS, QUOTA, VALIDATION, CLOSED, and what `setUp` or `fill` throws. */
+  /** The `who` of a user whom the app names. @throws UNAUTHORIZED, TIMEOUT */
+  async identify(user: Who, room: string): Promise<Who> {
+    try {
+      return await identityOf(this.rulesHost, { ...user, room }, { by: 'app' })
+    } catch (error) {
+      throw error instanceof ForGuest ? error.error : error
+    }
+  }
+
+  /** @throws EXISTS, QUOTA, VALIDATION, CLOSED, and what `identify`, `setUp` or `fill` throws. */
   create(name: string, creation: Creation = {}): Promise<RoomRow> {
     return this.call(async () => {
-      const hold = await this.created(roomNameOf(name), creation)
+      const room = roomNameOf(name)
+      const who = creation.who && (await this.identify(creation.who, room))
+      const hold = await this.created(room, who === undefined ? creation : { ...creation, who })
       if (hold === undefined) throw new HarmonyError('EXISTS', `there is a room "${name}" already; choose another name`)
       hold.release()
       return hold.room.row
@@ -473,9 +488,10 @@ export class HostCore implements RoomsHost {
   }
 
   private async createFor(who: Who, name: string, tenant: Tenant | undefined): Promise<Hold | undefined> {
-    const { create, guests } = this.rules
+    assertEntered(this.rules, who)
+    const { create } = this.rules
     const ask = async (): Promise<unknown> => create?.(who, name)
-    const verdict = await inTime(this.platform.clock, limitsOf(guests?.limits).ruleMs, 'the rule create', ask).catch(
+    const verdict = await inTime(this.platform.clock, this.rulesHost.limits.ruleMs, 'the rule create', ask).catch(
       error => {
         this.report(new RuleCrash('the rule create has failed', error), name)
         if (error instanceof ForGuest) throw error.error

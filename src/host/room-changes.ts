@@ -27,6 +27,7 @@ import { randomId } from '../peer-files/store.ts'
 import type { Cancel } from '../platform.ts'
 import { isTransient } from '../sync/protocol/errors.ts'
 import { policyOf } from '../sync/rules/policy.ts'
+import { assertEntered } from '../sync/rules/strict/identity.ts'
 import type { RoomHost } from './awake-room.ts'
 import { hostClosed } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
@@ -282,7 +283,8 @@ export class RoomChanges {
 
   private async setUp(room: AwakeRoom, given: Who | undefined, fill: Creation['fill']): Promise<void> {
     await fill?.(room)
-    const who = { id: 'member', claims: {}, ...given, room: room.name }
+    if (given !== undefined) assertEntered(this.host.rules, given)
+    const who = given ?? { id: 'member', claims: {}, room: room.name }
     await room.db.transaction(async tx => {
       const { rules } = this.host
       if (fill === undefined) await policyOf(rules).runIn(tx, () => rules.setUp?.(calledBy(tx, who), who))

@@ -12,8 +12,10 @@ import { byKey, decodeInteger } from '../../raft-group/additions/addition.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { limitsOf } from './limits.ts'
 import { ReadRule } from './read-rule.ts'
+import { RuleCrash } from './rule-crash.ts'
 import type { Verdict, Write } from './ruled-write.ts'
 import { checkedRules, type Rules } from './rules.ts'
+import { identityOf, isVisitor } from './strict/identity.ts'
 import { WriteRules } from './write-rules.ts'
 
 export interface RulesTest {
@@ -44,7 +46,7 @@ export interface Explained {
 }
 
 /** @throws VALIDATION, BOUND, and the errors of keys, values and reads. */
-export async function explainWrite({ rules, who, write, state, clock, report }: Explained): Promise<Verdict[]> {
+export async function explainWrite({ rules, who: user, write, state, clock, report }: Explained): Promise<Verdict[]> {
   const checked = checkedRules(rules)
   const { ops: plain, additions = [] } = separated(
     write.map(op => {
@@ -65,15 +67,19 @@ export async function explainWrite({ rules, who, write, state, clock, report }: 
     await work(tx).finally(() => tx.rollback())
   }
   try {
+    // The verdict says why claims do not fit.
+    const reportCrash = (error: unknown) => (error instanceof RuleCrash ? report(error) : undefined)
+    const who = await identityOf({ ...host, report: reportCrash }, user, { by: 'app' })
     const isMember = (await new ReadRule(host).admits(who, state)) === 'member'
     return await new WriteRules(host).decide({ who, isMember, ops, state, pause: async () => {}, dryRun })
   } catch (error) {
     if (!(error instanceof ForGuest)) throw error
-    if (error.error.code !== 'FORBIDDEN') throw error.error
+    const { code } = error.error
+    if (code !== 'FORBIDDEN' && code !== 'UNAUTHORIZED') throw error.error
     return ops.map(({ key }) => ({
       key: partsOf(key),
       allowed: false,
-      rule: 'access',
+      rule: code === 'FORBIDDEN' ? 'access' : isVisitor(user) ? 'visitors' : 'claims',
       reason: error.message,
       reads: [],
     }))

@@ -13,6 +13,7 @@ import { visitorName } from '../protocol/requests.ts'
 import { ValueTable } from '../protocol/value-table.ts'
 import { type GuestLimits, limitsOf, memberLimitsOf } from '../rules/limits.ts'
 import { checkedRules, hasMembers, type Rules } from '../rules/rules.ts'
+import { identityOf } from '../rules/strict/identity.ts'
 import { objectsMax } from './decoded-load.ts'
 import { Admissions } from './fair/admissions.ts'
 import { MessageMemory } from './fair/message-memory.ts'
@@ -120,18 +121,24 @@ export class GuestGateway {
     return { onMessage: bytes => handshake.receive(bytes), onClosed: () => handshake.end() }
   }
 
-  /** @throws ForGuest, as `signedIn`. */
+  /**
+   * @param call The one call of a request over HTTP.
+   * @throws ForGuest, as `signedIn` and `identityOf`.
+   */
   async identify(
     to: Destination,
     address: string,
     visitor: string,
     token: string | undefined,
+    call?: string,
   ): Promise<Omit<Caller, 'requested'>> {
     const { rules, tokens, clock, report } = this
     const host = { rules, tokens, clock, report, inviteKeys: () => to.inviteKeys() }
     const signed = token === undefined ? undefined : await signedIn(token, host)
-    const tenant = this.tenants.of(address, signed?.who.id, to.room)
-    return { signed, tenant, who: { ...(signed?.who ?? { id: visitorName(visitor), claims: {} }), room: to.room } }
+    const user = { ...(signed?.who ?? { id: visitorName(visitor), claims: {} }), room: to.room }
+    const entering = identityOf(this, user, call === undefined ? { by: 'socket' } : { by: 'http', call })
+    const who = entering instanceof Promise ? await entering : entering
+    return { signed, tenant: this.tenants.of(address, signed?.who.id, to.room), who }
   }
 
   /** Ends the connections that are in no room yet. */

@@ -29,6 +29,7 @@ import type { Answer, HostMessage } from '../protocol/answers.ts'
 import { ForGuest, isTransient, negotiated, refusedMessage } from '../protocol/errors.ts'
 import { writeWindowOf } from '../protocol/pipelining.ts'
 import { accessUnknown } from '../rules/read-rule.ts'
+import { assertEntered, renewClaims } from '../rules/strict/identity.ts'
 import { type Admitted, admission } from './blocked-guests.ts'
 import { type Exclusion, exclusionOf } from './exclusion.ts'
 import type { Lane } from './guest-queue.ts'
@@ -60,6 +61,8 @@ export class GuestSession implements Inside, Session {
   readonly lane: Lane
   readonly transport: SessionTransport
   admitted: Admitted
+  /** As the newest token has them. Strict rules get others (ENTRY2). */
+  claims: Who['claims']
   private readonly entrant: Entrant
   private readonly host: SessionHost
   private readonly onEnd: () => void
@@ -76,6 +79,8 @@ export class GuestSession implements Inside, Session {
   /** @param onEnd Called once. */
   constructor(host: SessionHost, link: GuestLink, entrant: Entrant, onEnd: () => void) {
     const { core, clock } = host
+    assertEntered(host.rules, entrant.who)
+    this.claims = entrant.signed?.who.claims ?? {}
     this.host = host
     this.transport = new SessionTransport(link, clock, host.memory)
     this.lane = host.queue
@@ -98,9 +103,9 @@ export class GuestSession implements Inside, Session {
     this.admit().catch(error => this.refuse(error))
   }
 
-  /** Undefined while the guest may send no requests. */
+  /** With the claims of its token. Undefined while the guest may send no requests. */
   get who(): Who | undefined {
-    return this.state.requests && this.entrant.who
+    return this.state.requests && { ...this.entrant.who, claims: this.claims }
   }
 
   get isLeaving(): boolean {
@@ -129,15 +134,17 @@ export class GuestSession implements Inside, Session {
 
   async renew(token: string, rightsHold: () => Promise<boolean>): Promise<void> {
     const { who, identify } = this.entrant
-    const signed = (await identify?.(token))?.signed
-    if (signed?.who.id !== who.id)
+    const renewed = await identify?.(token)
+    const signed = renewed?.signed
+    if (renewed === undefined || signed?.who.id !== who.id)
       throw new ForGuest(new HarmonyError('UNAUTHORIZED', 'the token of another user needs a new connection'))
     if ((await admission(this.host.core, { id: who.id, issuedMs: signed.issuedMs })) === undefined) throw blockedGuest()
     if (this.state.type !== 'open') return
     // A block has to refuse all tokens of this connection.
     this.admitted = { ...this.admitted, issuedMs: Math.max(this.admitted.issuedMs, signed.issuedMs) }
     // All rules of this connection get this one object.
-    Object.assign(who, { claims: signed.who.claims })
+    renewClaims(who, renewed.who)
+    this.claims = signed.who.claims
     if (!(await rightsHold().catch(() => false))) this.end()
     else if (this.state.type === 'open') this.expiry.set(signed.expiresMs)
   }
@@ -203,7 +210,7 @@ export class GuestSession implements Inside, Session {
     this.send({
       type: 'welcome',
       id: who.id,
-      claims: who.claims,
+      claims: this.claims,
       version: parseVersion(version) ?? 0,
       rules: rules.version,
       rights: rights.fingerprint,

@@ -6,6 +6,7 @@ import { guestProtocolVersion } from '../../mesh/guest-handshake.ts'
 import { encodeHostMessage } from '../protocol/answers.ts'
 import { refusedMessage } from '../protocol/errors.ts'
 import type { HandshakeOptions } from '../protocol/handshake-options.ts'
+import { identityOf } from '../rules/strict/identity.ts'
 import type { GuestGateway } from './guest-gateway.ts'
 import type { Destination, Entrant, Inside } from './way-in.ts'
 
@@ -65,12 +66,13 @@ export class LocalSocket {
 
   private async admit(run: string, requested: HandshakeOptions): Promise<void> {
     const { route, user } = this
-    const who = { ...user.who, room: route.room }
-    const { iat } = who.claims
+    const entering = identityOf(route.gateway, { ...user.who, room: route.room }, { by: 'app' })
+    const who = entering instanceof Promise ? await entering : entering
+    const { iat } = user.who.claims
     const issuedMs = typeof iat === 'number' && iat > 0 ? Math.min(iat * 1000, route.gateway.clock.wall()) : 0
     const entrant: Entrant = {
       who,
-      signed: { who, issuedMs, expiresMs: Number.POSITIVE_INFINITY },
+      signed: { who: user.who, issuedMs, expiresMs: Number.POSITIVE_INFINITY },
       tenant: ['local', who.id, route.room],
       visitor: user.visitor,
       run,

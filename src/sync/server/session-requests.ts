@@ -1,6 +1,6 @@
 /** Executes the requests of one admitted connection, within the rate limits of its user. */
 
-import type { Database } from '../../api/types.ts'
+import type { Database, Who } from '../../api/types.ts'
 import { Budget } from '../../base/budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { EndRequest, RequestCounts, RequestKind } from '../../base/request-counts.ts'
@@ -67,6 +67,7 @@ export interface SessionHost
 
 /** The connection, as its requests see it. */
 export interface Session {
+  readonly claims: Who['claims']
   readonly isLeaving: boolean
   readonly admitted: Admitted
   readonly transport: Pick<SessionTransport, 'timeouts' | 'isCongested'>
@@ -506,7 +507,7 @@ export class SessionRequests {
     if (!this.renewals.take(this.host.clock.now()))
       throw overLimit('renewals', `a connection renews its token ${renewals.perSecond} times a second`)
     await this.session.renew(decodeText(token) ?? '', () => this.rightsHold())
-    return { type: 'renewed', claims: this.entrant.who.claims }
+    return { type: 'renewed', claims: this.session.claims }
   }
 
   private answer(number: number, given: Answer): void {

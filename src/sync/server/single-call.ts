@@ -61,7 +61,7 @@ async function attempt(gateway: GuestGateway, to: Destination, call: SingleCall)
     const run = hexEncode(randomBytes(gateway.random, 16))
     // A visitor has no key pair here. A repetition has to be the same visitor, to find its result.
     const visitor = idempotencyKey === undefined ? run : digestOf('idempotency key', idempotencyKey)
-    const { who, signed, tenant } = await gateway.identify(to, address, visitor, token)
+    const { who, signed, tenant } = await gateway.identify(to, address, visitor, token, name)
     if (digest !== undefined) tenants.noteAccepted(digest, who.id)
     // Calls that wait for each other must leave connections to the other users of their address.
     if (signed !== undefined && singleCalls.amountOf(userOf(tenant)) >= limits.linksPerAddress / 2) {

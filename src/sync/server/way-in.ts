@@ -32,6 +32,7 @@ export interface GuestConnection {
 
 /** A caller whose token has been checked. */
 export interface Caller {
+  /** For the rules (`strict/identity.ts`). The host itself reads the claims of `signed`. */
   readonly who: Who
   /** Undefined for a visitor. */
   readonly signed: SignedIn | undefined

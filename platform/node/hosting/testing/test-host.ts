@@ -51,7 +51,8 @@ export interface TestHost<R extends Rules = Rules> extends AsyncDisposable {
   /**
    * Connects another device of a user, under the rules.
    * @param id As `who.id`, such as `app:bob`.
-   * @throws FORBIDDEN if the rule `access` refuses the user.
+   * @throws FORBIDDEN if the rule `access` refuses the user, UNAUTHORIZED if `claims` or `visitors`
+   * of strict rules do.
    */
   as(
     id: string,
@@ -155,8 +156,10 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
 
 /** The room stays held. Without a rule `create`, the server creates it for the user. */
 async function createRoom(host: HostCore, name: string, who: Who | undefined): Promise<AwakeRoom> {
-  if (who === undefined || host.rules.create === undefined) await host.rooms.create(name, { who })
-  return (await host.enter(name, who && { who, create: true })).room
+  if (who !== undefined && host.rules.create !== undefined)
+    return (await host.enter(name, { who: await host.identify(who, name), create: true })).room
+  await host.rooms.create(name, { who })
+  return (await host.enter(name)).room
 }
 
 /** Rights may depend on the time. In production, the renewal of a token runs their rules again. */
