@@ -21,6 +21,7 @@ import { encodeGuestHello, guestTranscript, ownVersions, proveGuest } from '../.
 import { makeIdentity } from '../../src/mesh/identity.ts'
 import { decodeHostMessage } from '../../src/sync/protocol/answers.ts'
 import { encodeRequest, type GuestRequest, helloType, proofType } from '../../src/sync/protocol/requests.ts'
+import type { Rules } from '../../src/sync/rules/rules.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -36,10 +37,10 @@ const marker = 'marker'
 const keysOfAKind = 12
 
 const many = 1e6
-const rules = defineRules({
+const lenient = defineRules({
   version: 1,
   collections,
-  read: who => ['seat', { orders: { byOwner: [who.id] } }],
+  read: who => [['seat'], { orders: { byOwner: [who.id] } }],
   write: {
     seats: {
       prefix: 'seat',
@@ -57,6 +58,8 @@ const rules = defineRules({
   },
 })
 
+const strict = defineRules({ ...lenient, strict: true, access: 'guest', visitors: true })
+
 interface Received {
   /** The messages by the request that they answer, or by the watch whose commits they have. */
   readonly told: ReadonlyMap<string, string>
@@ -64,7 +67,7 @@ interface Received {
   readonly leaks: number
 }
 
-async function received(seed: number, isOther: boolean): Promise<Received> {
+async function received(rules: Rules, seed: number, isOther: boolean): Promise<Received> {
   const cluster = simulate(`secrets ${seed}`)
   const random = seededRandom(`secrets ${seed}`)
   const closedRandom = seededRandom(`closed ${seed} ${isOther}`)
@@ -258,9 +261,10 @@ export interface SecretsRun {
   readonly answers: number
 }
 
-export async function runSecrets(seed: number): Promise<SecretsRun> {
-  const one = await received(seed, false)
-  const other = await received(seed, true)
+export async function runSecrets(seed: number, isStrict = false): Promise<SecretsRun> {
+  const rules = isStrict ? strict : lenient
+  const one = await received(rules, seed, false)
+  const other = await received(rules, seed, true)
   const violations: string[] = []
   if (one.leaks + other.leaks > 0) violations.push('a guest has received a closed value')
   for (const about of new Set([...one.told.keys(), ...other.told.keys()])) {

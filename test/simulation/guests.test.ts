@@ -21,15 +21,18 @@ it('commits of guests are allowed by the rules in force in the state before them
   expect(refused).toBeGreaterThan(0)
 })
 
-it('guests receive the same bytes from databases that differ in what is closed to them', async () => {
-  let all = 0
-  for (const seed of seedsOf(2, 500)) {
-    const { violations, answers } = await runSecrets(seed)
-    expect(violations, `seed ${seed}`).toEqual([])
-    all += answers
-  }
-  expect(all).toBeGreaterThan(10)
-})
+it.each([false, true])(
+  'guests get the same bytes from databases that differ in what is closed (strict: %s)',
+  async isStrict => {
+    let all = 0
+    for (const seed of seedsOf(2, 500)) {
+      const { violations, answers } = await runSecrets(seed, isStrict)
+      expect(violations, `seed ${seed}`).toEqual([])
+      all += answers
+    }
+    expect(all).toBeGreaterThan(10)
+  },
+)
 
 it('U12 U19 the plans of queries tell a guest nothing of what is closed to it', async () => {
   for (const seed of seedsOf(2, 200)) expect(await runSecretPlans(seed), `seed ${seed}`).toEqual([])
