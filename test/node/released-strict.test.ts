@@ -16,6 +16,7 @@ const rules = defineRules({
   claims: z.object({ role: z.enum(['guest', 'member']), email: z.email().optional() }),
   authenticate: async sub => ({ sub, claims: { role: sub, email: null }, expiresMs: Date.now() + 3_600_000 }),
   access: who => who.claims.role,
+  members: { write: 'deny' },
   read: () => [['log'], { cards: true }],
   write: { cards: { collection: 'cards', allow: (_, { key }) => key[0] !== 'closed' } },
   calls: {

@@ -4,7 +4,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { defineRules, type Rules, testRules, type Who } from '../../platform/node/entry.ts'
+import { type Database, defineRules, type Rules, testRules, type Who } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
 import { limitsOf } from '../../src/sync/rules/limits.ts'
 import { memberWarnings } from '../../src/sync/rules/member-warnings.ts'
@@ -25,6 +25,13 @@ const authenticate = async (token: string) => {
 const calls = { me: { args: null, run: (tx: { who: Who }) => tx.who.claims }, ping: { args: null, run: () => 'pong' } }
 const claims = z.object({ role: z.string(), email: z.email().optional() })
 const base = { strict: true, access: 'guest', authenticate, calls }
+
+/** A mutator runs on the page only for a live query. */
+async function startPreviews(db: Pick<Database, 'live'>): Promise<void> {
+  const live = db.live(['a'], state => state.get('a'))
+  live.subscribe(() => {})
+  await live.ready
+}
 
 describe('the start', () => {
   test('one error lists all that is missing', () => {
@@ -68,16 +75,20 @@ describe('the start', () => {
 
   test('args: null takes no argument, in calls, drafts and previews', async () => {
     const count = { args: null, run: (_: unknown, ...given: unknown[]) => given }
-    await using host = await testHost(define({ ...base, calls: { count } }))
+    await using host = await testHost(define({ ...base, read: () => [['a']], calls: { count } }))
     const previewed: unknown[] = []
     const mutators = { count: (_: unknown, given: unknown) => void previewed.push(given) }
     // biome-ignore lint/suspicious/noExplicitAny: the types forbid an argument
     const db: any = await host.as('app:ada', { mutators })
     for (const given of [undefined, null, {}]) expect(await db.call.count(given)).toEqual([undefined])
+    await startPreviews(db)
     await db.mutate.count().committed
     expect(new Set(previewed)).toEqual(new Set([undefined]))
     for (const given of [0, '', [], { idempotencyKey: 'a' }])
-      await expect(db.call.count(given)).rejects.toMatchObject({ code: 'VALIDATION', message: /takes no argument/ })
+      await expect(db.call.count(given)).rejects.toMatchObject({
+        code: 'VALIDATION',
+        message: expect.stringContaining('takes no argument'),
+      })
     await expect(db.mutate.count(1).committed).rejects.toThrow('takes no argument')
   })
 })
@@ -110,7 +121,7 @@ describe('ENTRY3 a user without a token', () => {
     expect((await host.rooms.get('b')) !== undefined).toBe(expected === 'in')
     const answers = [await post(`${url}/rooms/a/calls/me`), await post(`${url}/rooms/a/calls/ping`)]
     expect(answers.map(({ status }) => status)).toEqual(statuses)
-    if (statuses[0] === 200) expect(answers[0]!.body).toMatchObject({ result: {} })
+    if (statuses[0] === 200) expect(answers[0]!.body).toEqual({})
     const { rule } = await testRules(rules, { who: 'visitor:a', write: { type: 'delete', key: 'a' } })
     expect(rule).toBe(expected === 'in' ? undefined : 'visitors')
     expect(hosted.reports).toEqual([])
@@ -218,13 +229,11 @@ describe('ENTRY2 claims', () => {
 
   test('reach the page as the token has them, because a schema may add secrets', async () => {
     const schema = claims.transform(parsed => ({ ...parsed, secret: 1 }))
-    await using host = await testHost(define({ ...base, claims: schema }))
+    await using host = await testHost(define({ ...base, claims: schema, read: () => [['a']] }))
     const previewed: unknown[] = []
     const mutators = { ping: (tx: { who: Who }) => void previewed.push(tx.who.claims) }
     const db = await host.as('app:ada', { claims: { role: 'a', email: null }, mutators })
-    const live = db.live(['a'], state => state.get('a'))
-    live.subscribe(() => {})
-    await live.ready
+    await startPreviews(db)
     await Object(db.mutate).ping().committed
     expect(previewed[0]).toEqual({ role: 'a', email: null })
   })

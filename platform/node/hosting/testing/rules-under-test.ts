@@ -30,6 +30,8 @@ export function rulesUnderTest(rules: Rules, clock: TestClock, onJobCrash: (cras
     }
   return {
     ...mapped(rules, rule => timed(rule, rules)),
+    // A schema of ArkType is a function, too.
+    claims: rules.claims,
     write: mapped<{ allow: Code }>(rules.write, rule => ({ ...rule, allow: timed(rule.allow, rule) })),
     calls: mapped<Code | { run: Code }>(rules.calls, call =>
       typeof call === 'function' ? timed(call) : { ...call, run: timed(call.run, call) },

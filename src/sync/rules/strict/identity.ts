@@ -64,8 +64,9 @@ function enter({ id, room }: Who, claims: PropertyDescriptor): Who {
   return who
 }
 
+/** No error of the database, which a caller would get in the operator's place. */
 function withoutSchema(): never {
-  throw invalid(
+  throw new TypeError(
     'who.claims needs a schema in strict rules; add claims to defineRules, such as claims: z.object({ role: z.string().optional() })',
   )
 }
