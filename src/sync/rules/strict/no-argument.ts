@@ -1,4 +1,4 @@
-/** The schema that `args: null` stands for. */
+/** The schema that `args: null` stands for, in a call that takes no argument. */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 
 /** JSON has no `undefined`, so clients of HTTP send `null` or `{}` for no argument. */

@@ -1,11 +1,21 @@
-/** What strict rules must declare, and what only they may declare. A host checks it at its start. */
+/** Checks what strict rules must declare, and what only they may declare. */
+import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { flag, invalid, isArray, shown } from '../../../core-ports/options.ts'
-import type { Rules } from '../rules.ts'
+
+/** The parts of `Rules` that are checked here. */
+interface Options {
+  readonly strict?: boolean
+  readonly claims?: StandardSchemaV1
+  readonly visitors?: boolean | readonly string[]
+  readonly access?: unknown
+  readonly calls?: object
+  readonly write?: Readonly<Record<string, { readonly wholeWrite?: boolean }>>
+}
 
 type Declared = { readonly args?: unknown }
 
 /** @param rules Their write rules and calls are well-formed. @throws VALIDATION */
-export function assertStrictOptions(rules: Rules): void {
+export function assertStrictOptions(rules: Options): void {
   const { strict, claims, visitors } = rules
   if (strict !== undefined) flag(strict, 'strict')
   if (claims !== undefined && typeof claims?.['~standard']?.validate !== 'function')
@@ -24,7 +34,7 @@ export function assertStrictOptions(rules: Rules): void {
   }
 }
 
-function* missingIn({ access, calls, visitors }: Rules): Iterable<string> {
+function* missingIn({ access, calls, visitors }: Options): Iterable<string> {
   if (access === undefined)
     yield `access is missing. Write a function that says who may enter a room, or access: 'guest' to admit each user to each room`
   const declared = new Map(Object.entries<Declared | (() => unknown)>({ ...calls }))
@@ -35,7 +45,7 @@ function* missingIn({ access, calls, visitors }: Rules): Iterable<string> {
     if (!declared.has(name)) yield `visitors names ${shown(name)}, which is not in calls`
 }
 
-function* strictOptionsIn({ access, claims, visitors, write }: Rules): Iterable<string> {
+function* strictOptionsIn({ access, claims, visitors, write }: Options): Iterable<string> {
   if (claims !== undefined) yield 'claims'
   // Also `false`, which promises what only strict rules keep.
   if (visitors !== undefined) yield 'visitors'
