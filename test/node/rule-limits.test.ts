@@ -7,8 +7,6 @@ import { collection, testRules } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
 import type { Database } from '../../src/api/types.ts'
 import { encodeKey } from '../../src/core-ports/encoding/key.ts'
-import { encodeRange } from '../../src/core-ports/encoding/range.ts'
-import { Replay } from '../../src/sync/rules/legacy/replay.ts'
 import type { Write } from '../../src/sync/rules/ruled-write.ts'
 import type { Change, RuleRead, Rules, WriteRule } from '../../src/sync/rules/rules.ts'
 import { WriteRules } from '../../src/sync/rules/write-rules.ts'
@@ -312,21 +310,26 @@ test('a refusal says that the search for an order has run out of time, and names
 })
 
 test('the search for an order ends with the time of the rule, and the refusal stands', async () => {
-  let [nowMs, runs] = [0, 0]
-  const steps = upTo(50).map(id => ({
-    row: { type: 'delete', key: encodeKey(id) } as const,
-    group: 'keys',
-    queried: [encodeRange({})],
-    fetched: [],
-  }))
-  const replay = new Replay(steps, {
-    clock: { now: () => nowMs },
-    ruleMs: 10,
-    pause: async () => void nowMs++,
-    dryRun: work => work({ change() {} } as never),
-    judgeIn: () => async () => (++runs % 7 === 0 ? { reason: 'no' } : undefined),
+  // Counts the runs after those before the write. Each takes a millisecond.
+  let runs = -50
+  const allow: WriteRule['allow'] = async (_, __, read) => {
+    read.scan({})
+    return ++runs <= 0 || runs % 7 !== 0 || 'no'
+  }
+  const rules = new WriteRules({
+    rules: { version: 1, write: { keys: { prefix: [], allow } } },
+    limits: { ruleMs: 9, ruleReads: 100 },
+    clock: { now: () => runs, after: () => () => {} },
+  } as never)
+  const tx = { scan() {}, change() {}, assertOpen() {}, reads: {} } as never
+  const verdicts = await rules.decide({
+    who: { id: 'ada', claims: {} } as never,
+    ops: upTo(50).map(id => ({ type: 'delete', key: encodeKey(id) })),
+    state: tx,
+    pause: async () => {},
+    dryRun: work => work(tx),
   })
-  expect((await replay.refusals()).size).toBeGreaterThan(0)
+  expect(verdicts.some(({ allowed }) => !allowed)).toBe(true)
   expect(runs).toBe(3 * 49 + 10)
 })
 

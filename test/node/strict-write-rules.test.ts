@@ -31,7 +31,7 @@ async function start(allow: WriteRule['allow'], more: Partial<Rules> = {}, optio
   const errors: Error[] = []
   const host = await testHost(rules, { onError: error => errors.push(error as Error) })
   onTestFinished(() => host.close())
-  return { rules, errors, room: host.db as unknown as App, db: (await host.as('app:ada')) as unknown as App }
+  return { host, rules, errors, room: host.db as unknown as App, db: (await host.as('app:ada')) as unknown as App }
 }
 
 const upTo = (length: number) => Array.from({ length }, (_, i) => i)
@@ -236,6 +236,18 @@ test('U21 a rule can log, spread and clone its plain arguments, and its limit st
   await expect(db.collections.cards.putMany([{ id: 1 }, { id: 2 }])).rejects.toMatchObject(inTurn)
   const first = { type: 'put', key: [1], value: { id: 1, n: 0 }, collection: 'cards' }
   expect([copies.slice(0, 2), errors]).toEqual([[[first, first, first], false], []])
+})
+
+test('a rule can spread the claims, and leave out the key for an editor', async () => {
+  const allow: WriteRule['allow'] = async (who, _, read) => {
+    const user = { ...who.claims, id: 1 } as { id: number; rights?: { edit: boolean } }
+    return (await read.collections.cards!.count(user.rights?.edit ? {} : ({ where: { id: user.id } } as object))) > 0
+  }
+  const claims = z.object({ rights: z.object({ edit: z.boolean() }).optional() })
+  const { db, room, host } = await start(allow, { claims })
+  await room.collections.cards.put({ id: 2 })
+  await (await host.as('app:bob', { claims: { rights: { edit: true } } })).put('star', 1)
+  await expect(db.put('star', 2)).rejects.toThrow('not allowed')
 })
 
 test('testRules decides as the host does', async () => {
