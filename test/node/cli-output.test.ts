@@ -123,6 +123,20 @@ test('serve names options that have no effect', async () => {
   server.close()
 })
 
+test('rules explain names the option of strict rules that keeps a user out', async () => {
+  const write = '{ all: { prefix: [], allow: () => true } }'
+  writeFileSync(
+    folder.in('strict.mjs'),
+    `export default { version: 1, strict: true, access: 'guest', write: ${write} }`,
+  )
+  const at = ['--dir', folder.in('strict')]
+  await runHere(['put', 'k', '1', ...at])
+  const explain = (user: string) =>
+    runHere(['rules', 'explain', folder.in('strict.mjs'), 'delete', 'k', '--as', user, ...at])
+  expect((await explain('app:ada')).out).toBe('allowed by the rule "all"\n')
+  expect((await explain('visitor:ada')).out).toMatch(/^refused by the rule "visitors": sign in first/)
+})
+
 test('rules explain takes no value for a deletion', async () => {
   writeFileSync(folder.in('none.mjs'), 'export default { version: 1 }')
   const explain = ['rules', 'explain', folder.in('none.mjs'), 'delete', 'k', '1', '--as', 'a', '--dir', folder.in('db')]

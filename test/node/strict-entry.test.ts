@@ -78,8 +78,8 @@ describe('the start', () => {
     await using host = await testHost(define({ ...base, read: () => [['a']], calls: { count } }))
     const previewed: unknown[] = []
     const mutators = { count: (_: unknown, given: unknown) => void previewed.push(given) }
-    // biome-ignore lint/suspicious/noExplicitAny: the types forbid an argument
-    const db: any = await host.as('app:ada', { mutators })
+    // The types forbid an argument.
+    const db = Object(await host.as('app:ada', { mutators }))
     for (const given of [undefined, null, {}]) expect(await db.call.count(given)).toEqual([undefined])
     await startPreviews(db)
     await db.mutate.count().committed
