@@ -137,6 +137,35 @@ test('rules explain names the option of strict rules that keeps a user out', asy
   expect((await explain('visitor:ada')).out).toMatch(/^refused by the rule "visitors": sign in first/)
 })
 
+test('rules explain parses the claims that it is given with the schema of the rules', async () => {
+  const validate = `given => given.role ? { value: given } : { issues: [{ message: 'is required', path: ['role'] }] }`
+  writeFileSync(
+    folder.in('claims.mjs'),
+    `export default { version: 1, strict: true, access: 'guest', claims: { '~standard': { version: 1, validate: ${validate} } },
+      write: { staff: { prefix: [], allow: who => who.claims.role === 'staff' } } }`,
+  )
+  const at = ['--dir', folder.in('claims')]
+  await runHere(['put', 'k', '1', ...at])
+  const explain = async (claims: string) =>
+    (
+      await runHere([
+        'rules',
+        'explain',
+        folder.in('claims.mjs'),
+        'delete',
+        'k',
+        '--as',
+        'app:ada',
+        '--claims',
+        claims,
+        ...at,
+      ])
+    ).out
+  expect(await explain('{"role":"staff"}')).toBe('allowed by the rule "staff"\n')
+  expect(await explain('{"role":"cook"}')).toMatch(/^refused by the rule "staff"/)
+  expect(await explain('{"role":""}')).toMatch(/^refused by the rule "claims": .*role: is required/)
+})
+
 test('rules explain takes no value for a deletion', async () => {
   writeFileSync(folder.in('none.mjs'), 'export default { version: 1 }')
   const explain = ['rules', 'explain', folder.in('none.mjs'), 'delete', 'k', '1', '--as', 'a', '--dir', folder.in('db')]

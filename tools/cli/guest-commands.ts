@@ -47,6 +47,7 @@ export async function revoke(id: string, options: CommonOptions, output: Output)
 
 export interface ExplainOptions extends CommonOptions {
   readonly as: string
+  readonly claims: Readonly<Record<string, unknown>> | undefined
 }
 
 /** Decides about a write in the present state of the database, and writes nothing. */
@@ -70,7 +71,7 @@ export async function explainRules(
   await withTarget(options, 'existing', output, async state => {
     const report = (error: unknown): void => output.note(describe((error as Error).cause))
     const room = options.room ?? state.cluster.status().room
-    const who = { id: options.as, claims: {}, ...(room === undefined ? {} : { room }) }
+    const who = { id: options.as, claims: options.claims ?? {}, ...(room === undefined ? {} : { room }) }
     const { allowed, rule, reason, reads } = await explainRule(rules, who, write, state, report)
     const by = rule === undefined ? '' : ` by the rule "${rule}"`
     const text = allowed ? `allowed${by}` : `refused${by}: ${reason}`

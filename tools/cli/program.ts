@@ -364,6 +364,7 @@ function addGuests(program: Command, output: Output): void {
     .argument('<key>', 'the key')
     .argument('[value]', 'the value')
     .requiredOption('--as <id>', 'the id that the rules see: visitor:..., invite:ada')
+    .option('--claims <json>', 'the claims of that user, as its token would have them', claims)
     .action((file, operation, key, value, options) =>
       explainRules(file, operation, key, value, options, evenUnread(output)),
     )
