@@ -149,6 +149,19 @@ test('U20 a cache for each `read` hides no read', async () => {
   await expect(db.batch([put('closed'), put('a')])).rejects.toMatchObject(inTurn)
 })
 
+test.each<[string, (read: RuleRead) => object]>([
+  ['read.collections', read => read.collections],
+  ['a collection', read => read.collections.cards!],
+])('U20 a cache for each %s hides no read', async (_, ownerIn) => {
+  const cache = new WeakMap<object, Promise<number>>()
+  const { db } = await start(async (_, __, read) => {
+    const owner = ownerIn(read)
+    if (!cache.has(owner)) cache.set(owner, read.collections.cards!.count())
+    return (await cache.get(owner)) === 0 || 'no'
+  })
+  await expect(db.collections.cards.insertMany([{ id: 0 }, { id: 1 }])).rejects.toMatchObject(inTurn)
+})
+
 test('U20 a rule runs once for each operation, unless an earlier one changes what it has read', async () => {
   let runs = 0
   const { db } = await start(async (_, { key }, read) => {

@@ -19,8 +19,7 @@ export class TracedReads {
   readonly reader: RuleReader
   /** Whether an operation before the current turn changes something that was read in it. */
   isOutdated = false
-  /** What a rule gets as `read`. */
-  readonly state: RuleState
+  private readonly state: RuleState
   private readonly changes: FirstChanges
   private turn = 0
 
@@ -56,6 +55,13 @@ export class TracedReads {
   begin(turn: number): void {
     this.turn = turn
     this.isOutdated = false
+  }
+
+  /** The `read` of one run. Its objects are new, so that a cache by one of them hides no read. */
+  newState(): RuleState {
+    const collections: Record<string, Collection> = { ...this.state.collections }
+    for (const name of Object.keys(collections)) collections[name] = { ...collections[name]! }
+    return { ...this.state, collections }
   }
 
   private traced(name: string, collection: Collection, definition: Definition): Collection {

@@ -23,7 +23,7 @@ import {
   type RunOptions,
   type WriteJudge,
 } from '../ruled-write.ts'
-import type { Change, RuleRead, RuleState, RulesHost } from '../rules.ts'
+import type { Change, RuleRead, RulesHost } from '../rules.ts'
 import { FirstChanges } from './first-changes.ts'
 import { TracedReads } from './traced-reads.ts'
 
@@ -128,13 +128,13 @@ export class StrictJudge implements WriteJudge {
     return new TracedReads(new RuleReader(state, readsMax), this.changes, documents?.definitions ?? [])
   }
 
-  private run(position: number, { name, rule }: NamedRule, { reader, state }: TracedReads): Promise<unknown> {
+  private run(position: number, { name, rule }: NamedRule, reads: TracedReads): Promise<unknown> {
+    const { reader } = reads
     const { host, write, changes } = this.ruled
     const code = async (who: Who): Promise<unknown> => {
       // A spread would look at the document.
       const change: object = Object.defineProperties({}, Object.getOwnPropertyDescriptors(changes[position]))
-      // Each run has its own `read`, so that a cache by that object hides no read.
-      const read: RuleState = { ...state }
+      const read = reads.newState()
       if (rule.wholeWrite === true) {
         const after: RuleRead['after'] = async <V>(key: Key) => this.ruled.after<V>(key, reader)
         return rule.allow(who, Object.assign(change, { all: this.all }) as Change, Object.assign(read, { after }))
