@@ -10,6 +10,7 @@ import { columnsOf, type Fields, type Release, valuesOf, versionsOf } from './re
 import { valuesOfSettings } from './settings.ts'
 
 const forPhotos = { valueBytes: 2 ** 21, messageBytes: 2 ** 22, bytesPerDay: 2 ** 30 }
+const anything = { '~standard': { version: 1, vendor: 'lifetime', validate: (value: unknown) => ({ value }) } } as const
 
 export function rulesOf(context: Context, machine: string, release: Release, version: number): Rules {
   const { history, plan, traits } = context
@@ -31,10 +32,13 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
     collection,
     allow: (who, { value }) => record(who, editsIn(collection, value as Fields | undefined)),
   })
-  const callOf = (name: string) => (tx: Transaction, args: { edit?: number; order?: string }) => {
-    record(tx.who!, [args.edit ?? args.order?.match(/\d+/)?.[0]])
-    return mutators[name as keyof typeof mutators](tx, args as never)
-  }
+  const callOf = (name: string) => ({
+    args: anything,
+    run(tx: Transaction, args: { edit?: number; order?: string }) {
+      record(tx.who!, [args.edit ?? args.order?.match(/\d+/)?.[0]])
+      return mutators[name as keyof typeof mutators](tx, args as never)
+    },
+  })
   const { cards, ...others } = collections
   const readable = [['register'], mapNames(others, name => name !== 'items' || { [openItems.index]: openItems.eq })]
   const read = (
@@ -42,15 +46,14 @@ export function rulesOf(context: Context, machine: string, release: Release, ver
   ) as NonNullable<Rules['read']>
   return {
     version,
+    strict: true,
     collections,
     calls: mapNames(mutators, callOf),
     jobs,
     authenticate,
     access: async ({ id }, read) =>
-      id.startsWith('token:') &&
-      !(await read.get(['removed', id])) &&
-      (guests.includes(userOf(id)) ? 'guest' : 'member'),
-    members: { limits: forPhotos },
+      !(await read.get(['removed', id])) && (guests.includes(userOf(id)) ? 'guest' : 'member'),
+    members: { write: 'allow', limits: forPhotos },
     ...((guests.length > 0 || traits.includes('write rules')) && { write: mapNames(collections, ruleFor) }),
     ...(guests.length > 0 && { read, guests: { limits: forPhotos } }),
   }
