@@ -6,6 +6,9 @@ import { defineRules } from 'harmonydb'
 
 export default defineRules({
   version: 1,
+  strict: true,
+  visitors: true,
+  access: 'guest',
   read: () => [['ticket']],
   write: {
     tickets: {

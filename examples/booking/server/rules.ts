@@ -12,8 +12,12 @@ const ofWorkshop = z.object({ workshop: z.string() })
 
 export default defineRules({
   version: 1,
+  strict: true,
   collections,
   authenticate, // STAND-IN. For a real login: logins: { app: { issuer, audience, jwks } }
+  claims: z.object({ email: z.string().optional(), role: z.string().optional() }),
+  visitors: true,
+  access: 'guest',
 
   create: (_, name) => name === room,
   setUp: tx => Promise.all(programme(tx.nowMs).map(workshop => tx.collections.workshops.insert(workshop))),
@@ -31,8 +35,8 @@ export default defineRules({
       args: ofWorkshop,
       async run(tx, { workshop }) {
         const { bookings, waiting } = tx.collections
-        if ((await bookings.total('taken', [workshop])) < seatsMax) throw new Error('A seat is free now.')
-        if (await bookings.count({ where: { owner: tx.who.id, workshop } })) throw new Error('You have a seat.')
+        if ((await bookings.total('taken', [workshop])) < seatsMax) throw tx.abort('A seat is free now.')
+        if (await bookings.count({ where: { owner: tx.who.id, workshop } })) throw tx.abort('You have a seat.')
         await waiting.insert({ workshop, ...customer(tx), sinceMs: tx.nowMs })
       },
     },
@@ -49,7 +53,7 @@ export default defineRules({
     paid: {
       args: z.object({ payment: z.string(), booking: z.string() }),
       async run(tx, { payment, booking: id }) {
-        if (tx.who.claims.role !== 'payments') throw new Error('Only the payment provider reports payments.')
+        if (tx.who.claims.role !== 'payments') throw tx.abort('Only the payment provider reports payments.')
         if (await tx.get(['payment', payment])) return
         tx.put(['payment', payment], id)
         if ((await tx.collections.bookings.get(id))?.state !== 'held') return void tx.schedule('refund', { payment })
@@ -61,9 +65,10 @@ export default defineRules({
   actions: { sendMail, refund },
 })
 
-function customer({ who }: Tx) {
-  if (typeof who.claims.email !== 'string' || who.claims.email === '') throw new Error('Please sign in first.')
-  return { owner: who.id, mail: who.claims.email }
+function customer(tx: Tx) {
+  const { email } = tx.who.claims
+  if (typeof email !== 'string') throw tx.abort('Please sign in first.')
+  return { owner: tx.who.id, mail: email }
 }
 
 async function hold(tx: Tx, request: Pick<Booking, 'workshop' | 'owner' | 'mail'>) {

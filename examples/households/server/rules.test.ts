@@ -15,7 +15,7 @@ async function moveIn() {
 }
 
 test('a visitor founds no household', async () => {
-  await expect(testHost(rules, { creator: 'visitor:anonymous' })).rejects.toMatchObject(forbidden)
+  await expect(testHost(rules, { creator: 'visitor:anonymous' })).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
 
 test('flatmates share the cards, and a stranger stays outside', async () => {

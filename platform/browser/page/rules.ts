@@ -14,6 +14,8 @@ import type { DefineRules } from '../../../src/sync/rules/typed-rules.ts'
  *
  * export default defineRules({
  *   version: 1,
+ *   strict: true,
+ *   access: 'guest',
  *   read: who => [['note', who.id]],
  *   write: {
  *     ownNotes: { prefix: ['note'], allow: (who, { key }) => key[1] === who.id },

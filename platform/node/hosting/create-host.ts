@@ -172,9 +172,11 @@ export const coreOfHost = (host: Pick<Host, 'rooms'>): HostCore => cores.get(hos
  * @example
  * ```tsx
  * import { createServer } from 'node:http'
+ * import { defineRules } from 'harmonydb'
  * import { createHost } from 'harmonydb/host'
  *
- * const host = await createHost({ dir: 'data', key: process.env.HARMONYDB_HOST_KEY })
+ * const rules = defineRules({ version: 1, strict: true, access: 'guest', read: () => [['motto']] })
+ * const host = await createHost({ dir: 'data', key: process.env.HARMONYDB_HOST_KEY, rules })
  * host.attach(createServer().listen(3000), { path: '/db' })
  *
  * await host.rooms.create('team')

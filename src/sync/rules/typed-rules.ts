@@ -375,6 +375,8 @@ export type DefineRules = <
  *
  * export default defineRules({
  *   version: 1,
+ *   strict: true,
+ *   access: 'guest',
  *   read: who => [['note', who.id]],
  *   write: {
  *     ownNotes: { prefix: ['note'], allow: (who, { key }) => key[1] === who.id },

@@ -75,7 +75,7 @@ export interface TestHost<R extends Rules = Rules> extends AsyncDisposable {
  * import { defineRules } from 'harmonydb'
  * import { testHost } from 'harmonydb/host'
  *
- * const test = await testHost(defineRules({ version: 1 }))
+ * const test = await testHost(defineRules({ version: 1, strict: true, access: 'guest' }))
  * const bob = await test.as('app:bob')
  * console.log(await bob.put('motto', 'Mine').catch(error => error.code)) // FORBIDDEN
  * await test.close()
