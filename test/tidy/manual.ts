@@ -1,8 +1,10 @@
 /**
  * Rules for the Markdown pages: the files, headings and source files that they refer to must exist.
- * No other check would notice that a renamed file breaks a link.
+ * No other check would notice that a renamed file breaks a link. Their samples teach only the
+ * options of today.
  */
 import { posix } from 'node:path'
+import ts from 'typescript'
 import type { Tree, Violation } from './tree.ts'
 
 /** Pages whose code spans name source files, by the end of their paths. */
@@ -78,6 +80,57 @@ export function lostPages(tree: Tree): Violation[] {
   return [...tree.keys()]
     .filter(path => isPage(path) && !found.has(path))
     .map(path => ({ path, line: 1, message: 'no links lead here from README.md' }))
+}
+
+/** What teaches: the manual, the demo, the examples, and the samples in doc comments. */
+const isLesson = /^(README\.md$|(docs|demo|examples|deploy)\/)/
+const isAboutOlderApps = /^docs\/(internals\/|reference\/(older-apps|upgrading)\.md$)/
+const hasDocComments = /^(src|platform|integrations)\//
+
+/** Only apps from before 0.7 need the folders `legacy/`, so no sample may execute them. */
+export function legacySamples(tree: Tree): Violation[] {
+  const found: Violation[] = []
+  for (const { path, text, code } of tree.values()) {
+    if (isAboutOlderApps.test(path) || !(isLesson.test(path) || hasDocComments.test(path))) continue
+    const samples = [...text.matchAll(/```[jt]sx?\b.*\n([\s\S]*?)```/dg)].map(match => ({
+      sample: match[1]!.replace(/^ *\* ?/gm, ''),
+      before: text.slice(0, match.indices![1]![0]).split('\n').length - 1,
+    }))
+    if (code !== undefined && isLesson.test(path)) samples.push({ sample: text, before: 0 })
+    for (const { sample, before } of samples) {
+      if (!/defineRules|collection\b|createHost|rules:/.test(sample)) continue
+      const file = ts.createSourceFile('sample.tsx', sample, ts.ScriptTarget.Latest, true)
+      const visit = (node: ts.Node): void => {
+        const message = ts.isObjectLiteralExpression(node) ? legacyIn(node) : undefined
+        const line = before + file.getLineAndCharacterOfPosition(node.getStart()).line + 1
+        if (message !== undefined) found.push({ path, line, message })
+        node.forEachChild(visit)
+      }
+      visit(file)
+    }
+  }
+  return found
+}
+
+function legacyIn({ parent, properties }: ts.ObjectLiteralExpression): string | undefined {
+  const has = (...names: string[]): boolean => properties.some(({ name }) => names.includes(name?.getText() ?? ''))
+  const isStrict = properties.some(property => property.getText() === 'strict: true')
+  const user = ts.isCallExpression(parent)
+    ? parent.expression
+    : ts.isPropertyAssignment(parent)
+      ? parent.name
+      : undefined
+  switch (user?.getText()) {
+    case 'defineRules':
+    case 'rules':
+      return isStrict ? undefined : 'these rules need strict: true'
+    case 'createHost':
+      return has('rules') ? undefined : 'this host needs strict rules'
+    case 'collection':
+      return has('version', 'migrate') ? 'declare migrations in place of version and migrate' : undefined
+    default:
+      return undefined
+  }
 }
 
 /** Calls `problemOf` for each match of `pattern` outside code blocks. */

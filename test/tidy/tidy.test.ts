@@ -27,7 +27,7 @@ import {
   raftMeetsStorage,
   wholeCores,
 } from './layers.ts'
-import { brokenLinks, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
+import { brokenLinks, legacySamples, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
 interface Sample {
@@ -520,6 +520,27 @@ const rules: readonly Rule[] = [
         breaks: ['README.md:4', 'docs/a.md:2'],
       },
     ],
+  },
+  {
+    title: 'no sample executes the code for older apps',
+    check: legacySamples,
+    samples: [
+      'defineRules({ version: 1 })',
+      'defineRules({ strict: false, write: { strict: true } })',
+      'harmonydb({ rules: { version: 1 } })',
+      'createHost({ dir })',
+      'collection({ schema, version: 2 })',
+      'collection({ schema, migrate(old) {} })',
+    ].map(text => ({
+      files: {
+        'demo/a.mjs': text,
+        'docs/a.md': `Text\n\`\`\`ts file\n${text}\n\`\`\``,
+        'docs/reference/older-apps.md': `\`\`\`ts\n${text}\n\`\`\``,
+        'examples/a.ts': 'createHost({ rules: defineRules({ strict: true }) }), collection({ migrations })',
+        'src/a.ts': `/**\n * \`\`\`ts\n * ${text}\n * \`\`\`\n */\n${text}`,
+      },
+      breaks: ['demo/a.mjs:1', 'docs/a.md:3', 'src/a.ts:3'],
+    })),
   },
   {
     title: 'links lead from the README to every page',
