@@ -156,7 +156,7 @@ export interface Rules {
    * What guests may call by `db.call`, `db.mutate` or HTTP, by name: a function, or
    * `{ args, run }` with a schema for its argument. The host runs each as a transaction, in which
    * `tx.who` is the caller. It may read and write everything, so it has to check what the caller
-   * may do. What it returns or throws is told to the caller. In strict rules each has `args`, and
+   * may do. The caller gets what it returns, or the reason of `throw tx.abort(reason)`. In strict rules each has `args`, and
    * `args: null` takes no argument.
    */
   readonly calls?: object
