@@ -118,6 +118,16 @@ test('each lookup by a lacking claim fails a write rule and a call, in one run',
   expect(known.errors).toEqual([])
 })
 
+test('a condition that stands beside where fails a write rule and a call', async () => {
+  const look = (who: Who, state: object) => ordersIn(state).find({ customer: emailOf(who) })
+  const allow = (who: Who, _: unknown, read: object) => look(who, read).then(() => true)
+  const rules = { write: { all: { prefix: [], allow } }, calls: callsOf({ mine: tx => look(tx.who, tx) }) }
+  const { db, call, reported } = await start(rules)
+  await expect(call('mine')).rejects.toMatchObject({ code: 'REFUSED', message: 'mine has failed' })
+  await expect(db.put('a', 1)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  expect(await reported(2)).toEqual([failureAt('customer'), failureAt('customer')])
+})
+
 const caught = reads.caught![1]
 
 test.each([

@@ -35,6 +35,12 @@ test('where, a hole in a list and the values of a total need a value', () => {
   expect(gapIn({ total: 't', values: undefined }, 'id')).toBeUndefined()
 })
 
+test('a query drops an unknown name without a value, so that needs one, too', () => {
+  expect(gapIn({ query: { owner: undefined } }, 'id')).toBe('owner is undefined')
+  expect(gapIn({ query: { index: 'i', equals: undefined, where: {} } }, 'id')).toBe('equals is undefined')
+  expect(gapIn({ query: { owner: 'ada' } }, 'id')).toBeUndefined()
+})
+
 test('whole reads and paging need none', () => {
   const paging = ['index', 'orderBy', 'alphabetical', 'reverse', 'offset', 'limit', 'after', 'include']
   const unset = Object.fromEntries(paging.map(name => [name, undefined]))

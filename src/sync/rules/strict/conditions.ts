@@ -8,8 +8,10 @@ import { assertOrFits } from '../../../collections/query/where.ts'
 import { isArray } from '../../../core-ports/options.ts'
 import type { Lookup } from '../../../database/transaction/defaults.ts'
 
-/** The parts of a query, beside `where`, and of a range that select. The others order or page. */
+/** The parts of a query, beside `where`, and of a range that select. */
 const selecting = ['eq', ...boundNames, 'match', 'filter', 'prefix', 'start', 'end']
+/** These order or page, so they may be undefined. */
+const paging = ['index', 'orderBy', 'alphabetical', 'reverse', 'offset', 'limit', 'after', 'include']
 
 /** No valid operand is deeper than `{ not: { anyOf: [x] } }`, and an invalid one may be cyclic. */
 const depthMax = 3
@@ -24,7 +26,11 @@ export function gapIn(lookup: Lookup, key: string | undefined): string | undefin
   const { query, isWrite } = lookup
   if (typeof query !== 'object' || query === null) return undefined
   const inPart = first(selecting, name => (name in query ? inOperand(Reflect.get(query, name), name) : undefined))
-  if (inPart !== undefined || !('where' in query)) return inPart
+  if (inPart !== undefined) return inPart
+  // A query refuses an unknown name only if it has a value, so `find({ owner })` would find all.
+  const unset = Object.entries(query).find(([name, value]) => value === undefined && !paging.includes(name))
+  if (unset !== undefined) return gapOf(undefined, unset[0])
+  if (!('where' in query)) return undefined
   assertOrFits(query.where)
   // `where: {}` is what remains when each condition is left out.
   return inWhere(query.where, 'where', isWrite ? undefined : key)
