@@ -156,8 +156,8 @@ export interface Rules {
    * What guests may call by `db.call`, `db.mutate` or HTTP, by name: a function, or
    * `{ args, run }` with a schema for its argument. The host runs each as a transaction, in which
    * `tx.who` is the caller. It may read and write everything, so it has to check what the caller
-   * may do. The caller gets what it returns, or the reason of `throw tx.abort(reason)`. In strict rules each has `args`, and
-   * `args: null` takes no argument.
+   * may do. The caller gets what it returns, or the reason of `throw tx.abort(reason)`.
+   * In strict rules each has `args`, and `args: null` takes no argument.
    */
   readonly calls?: object
   /** Transactions that `tx.schedule` runs later, by name. Each takes effect once. */
