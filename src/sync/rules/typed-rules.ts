@@ -291,6 +291,8 @@ type Known<T> = [T][T extends unknown ? 0 : never]
  * @typeParam W The collection of each write rule, by name.
  * @typeParam R What `read` returns.
  * @typeParam Given The names of the options that the rules have.
+ * @typeParam Erased Is `unknown` only in `Parameters<DefineRules>`. Released code calls its
+ * `access`, so that has no constants.
  */
 export type DefineRules = <
   const C extends CollectionDefinitions = NoNames,
@@ -308,6 +310,7 @@ export type DefineRules = <
   Claims = Undeclared,
   const V extends boolean | readonly string[] = false,
   Given extends keyof Rules = keyof Rules,
+  Erased = never,
 >(
   rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
     readonly [Name in Given]?: unknown
@@ -321,8 +324,7 @@ export type DefineRules = <
     readonly collections?: C & Referring<C>
     readonly create?: (who: User<Strict, Claims, V>, room: string) => unknown
     readonly access?:
-      | 'guest'
-      | 'member'
+      | (unknown extends Erased ? never : 'guest' | 'member')
       | ((who: User<Strict, Claims, Visited<V, never>>, read: StateOf<C>) => Access | Promise<Access>)
     readonly read?: Unless<
       WrongInRead<Known<R>, Known<C>>,

@@ -206,3 +206,5 @@ export const moreActions = <More extends Record<string, typeof action>>(more: Mo
   defineRules({ ...base, jobs, actions: { ...more, action }, calls: { a: tx => tx.schedule('action', 'a') } })
 export const anyArgument = <A>(one: Job<A, C>, args: A): Rules =>
   defineRules({ ...base, jobs: { one }, setUp: tx => tx.schedule('one', args) })
+export const accessOf = ({ access }: Parameters<typeof defineRules>[0], who: Who & { room: string }, read: never) =>
+  access?.(who, read)
