@@ -215,6 +215,7 @@ test.each([
   [['order', 'app:eve'], 'each prefix as an array, but read[0] is "order"'],
   [[['mine'], 'order'], 'each prefix as an array, but read[1] is "order"'],
   [[['order'], { orders: { byCustomer: [undefined] } }], 'read.orders.byCustomer[0] is undefined'],
+  [{ orders: { totals: { each: [] } } }, 'read.orders.totals.each is an empty list'],
 ])('read may not return %j', async (given, text) => {
   const { db, errors } = await start({ read: () => given })
   await expect(db.get(['order', 'app:ada'])).rejects.toMatchObject({ code: 'FORBIDDEN' })
@@ -231,6 +232,12 @@ test('U23: a caller reads only the reasons of abort and of the database', async 
       tx.put('a', {
         get field() {
           throw new Error('secret')
+        },
+      }),
+    quotedText: tx =>
+      tx.put('a', {
+        get field() {
+          throw 'secret'
         },
       }),
   }

@@ -90,7 +90,7 @@ export class ReadRule {
         code: (user, read) => rules.read?.(user, read),
       })
       const rights = new ReadRights(given, documents)
-      if (!this.hasWarned && isArray(given)) this.hasWarned = this.policy.checkPrefixes(this.host, who, given)
+      if (!this.hasWarned) this.hasWarned = this.policy.checkPrefixes(this.host, who, isArray(given) ? given : [given])
       return rights
     } catch (error) {
       rethrowDamage(error)

@@ -27,5 +27,6 @@ function isOwnRefusal(error: unknown, reason: string): boolean {
   if (!isHarmonyError(error)) return false
   let cause: unknown = error
   for (let i = 0; i < causesMax && isHarmonyError(cause); i++) cause = cause.cause
-  return !(cause instanceof Error && quotes(reason, cause))
+  const thrown = typeof cause === 'string' ? new Error(cause) : cause
+  return !(thrown instanceof Error && quotes(reason, thrown))
 }
