@@ -47,6 +47,7 @@ import {
   isDirectOnly,
   isGuest,
   type LayersAbove,
+  type LocalCore,
   leaseDriftMaxOf,
   type MethodTable,
   meetingsOn,
@@ -272,11 +273,13 @@ export interface NodeOpenOptions
   readonly openOwnSocket?: NodeRendezvousOptions['openOwnSocket']
 }
 
+type NodeCore = Core & Pick<LocalCore, 'expectJoin'>
+
 /**
  * Opens the core below `open`, for the command line, which also serves it to other processes.
  * @param opened From `openStorageOf`, if the caller needs it, too. The core closes it.
  */
-export async function openNodeCore(options: NodeOpenOptions, opened?: Directory): Promise<Core> {
+export async function openNodeCore(options: NodeOpenOptions, opened?: Directory): Promise<NodeCore> {
   const {
     storage = 'auto',
     cacheBytes = storage === 'memory' ? undefined : cacheBytesOf(),
@@ -503,7 +506,7 @@ function createLateTransport(udp?: UdpOptions): LateTransport {
  * Wraps the core: a join first loads its native package, and pending calls keep the process running
  * (`keep-alive.ts`).
  */
-function hosted(core: Core, keepAlive: KeepAlive, load: () => Promise<void>): Core {
+function hosted(core: NodeCore, keepAlive: KeepAlive, load: () => Promise<void>): NodeCore {
   let leaveRoom: (() => void) | undefined
   core.subscribe(({ cluster }) => {
     if (cluster.room !== undefined) leaveRoom ??= keepAlive.hold()
@@ -525,7 +528,12 @@ function hosted(core: Core, keepAlive: KeepAlive, load: () => Promise<void>): Co
     ...keptAlive(core, peerMethods, keepAlive),
     background: core,
     space: name => hostedSpace(core.space(name), keepAlive),
-    join: options => entering(() => core.join(options)),
+    expectJoin: options => core.expectJoin(options),
+    join(options) {
+      // INVITE7 holds while the transport loads, too.
+      const endExpecting = core.expectJoin(options)
+      return entering(() => core.join(options)).finally(endExpecting)
+    },
     move: options => entering(() => core.move(options)),
     share: options => entering(() => core.share(options)),
     subscribe: (listener, isPatient) => core.subscribe(listener, isPatient),

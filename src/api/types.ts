@@ -340,7 +340,8 @@ export interface KeySpace<C = NoNames> extends Reader {
    * Streams a backup of all data, which you can restore with `import`. `Database.export` includes
    * all spaces, as they are at one moment; `Space.export` has that space alone. Memory stays small,
    * and others can write meanwhile. Reading the stream fails with `SNAPSHOT_TOO_OLD` if it pauses
-   * for ten minutes.
+   * for ten minutes. It also fails before a new peer has its room's data (`NO_QUORUM`, `TIMEOUT`).
+   * During a merge, it fails with `CONFLICT` unless it is `local` or `linearizable` by your option.
    * @example
    * ```ts
    * const backup = await new Response(db.export()).blob()

@@ -16,6 +16,8 @@ export interface PeerHost {
   hasStagedData(): boolean
   /** A copy stands for the peer's data until those of its room have arrived. */
   awaitsRoom(): boolean
+  /** The device has yet to get its room's data, and its join brings no writes along (INVITE7). */
+  hasNothing(): boolean
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

@@ -43,6 +43,7 @@ export function peerVitals(host: PeerHost, group: Group, own: Pick<Vitals, 'isRe
     hasLeader: () => group.leader !== undefined,
     hasLeftHome: () => decodeHome(superblock.home).standing === 'left',
     awaitsData: () => !group.hasData && host.awaitsRoom(),
+    hasNothing: () => host.hasNothing(),
     isElecting: () => group.isElecting,
     now: () => host.clientClock.now(),
   }

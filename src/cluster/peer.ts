@@ -307,6 +307,16 @@ export class Peer {
     return (this.replica?.received ?? 0) + this.witness.received
   }
 
+  get hasData(): boolean {
+    return this.group.hasData
+  }
+
+  /** The peer is alone, has caught up once, or has its admission and no leader (SHOWN4). */
+  get isAdmitted(): boolean {
+    const { inConfiguration, hasOtherMembers } = this.vitals.membership()
+    return inConfiguration && (!hasOtherMembers || this.group.hasCaughtUp || this.group.leader === undefined)
+  }
+
   get neverHadData(): boolean {
     return this.groups.every(group => group.neverHadData)
   }
@@ -448,6 +458,7 @@ export class Peer {
     if (this.end !== undefined) return done(this.end.error)
     this.clients.reads.barrier(timeoutMs, error => {
       if (error === undefined) this.group.caughtUp()
+      this.changed()
       done(error)
     })
   }

@@ -27,6 +27,7 @@ import type { Addition, Integer } from '../raft-group/additions/addition.ts'
 import type { RangeCheck, WriteCheck } from '../raft-group/state-machine/command.ts'
 import type { Row } from '../storage/engine.ts'
 import type { PackedEntries } from './entries.ts'
+import type { Holding } from './holding.ts'
 import type { MergeBatch, PlacedBatch, RejectedItem } from './merge-batch.ts'
 
 export interface CoreReadOptions {
@@ -50,6 +51,11 @@ export interface CoreReadOptions {
    * from before a merge (STAGE7).
    */
   readonly isOfStore?: boolean
+  /**
+   * For the snapshot of an export (WHOLE5). `room`: the caller has asked for a linearizable one,
+   * which may lack the items of a merge. Only peers read this.
+   */
+  readonly exports?: 'device' | 'room' | undefined
   /** For `ReadFallback.read`. Cores ignore it. */
   readonly mayFallBack?: boolean | undefined
 }
@@ -303,13 +309,15 @@ export interface StatusSnapshot {
   readonly timeline?: string
   /** Hosts, and peers up to release 0.5, do not say. */
   readonly draftRooms?: DraftRooms
+  /** Hosts, and peers up to release 0.6, do not say. */
+  readonly holding?: Holding
 }
 
 /** D33. A room is given by the hash of its name. */
 export interface DraftRooms {
   /** The room that a new draft is for. Undefined for a lone database. */
   readonly current: number | undefined
-  /** The store only stands in until a join brings the data of a room. */
+  /** `standsIn` of the `Holding`, in the form that tabs of release 0.6 send and read. */
   readonly isSought?: boolean
   /** The rooms that this device has left, and whose drafts may not all run on its present data. */
   readonly left: readonly { readonly room: number; readonly takes: 'inserts' | 'none' }[]

@@ -14,7 +14,7 @@ import { fullDiskIn } from '../cluster/life/machine.ts'
 import { closed } from '../cluster/life/messages.ts'
 import { roomHasMoved } from '../cluster/lockout.ts'
 import type { Peer } from '../cluster/peer.ts'
-import { membershipOf, type PeerJoin, type PeerStatus, votersOf } from '../cluster/peer-types.ts'
+import { membershipOf, type PeerJoin, type PeerStatus, type PeerSummary, votersOf } from '../cluster/peer-types.ts'
 import { fatalError, withOutages } from '../cluster/refusals.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { clusterIn } from '../core-ports/conflicts.ts'
@@ -49,7 +49,7 @@ import type { SharedPool } from '../storage/buffer-pool/pool-memory.ts'
 import type { Compacted } from '../storage/engine.ts'
 import { AbandonedImport } from './abandoned-import.ts'
 import { areCurrentIn, commitAcrossIn } from './across-spaces.ts'
-import { clusterStatus } from './cluster-status.ts'
+import { asShown, clusterStatus } from './cluster-status.ts'
 import { CompressOption } from './compress-option.ts'
 import { diagnose } from './diagnosis/diagnose.ts'
 import { discarded, LocalSpace } from './local-space.ts'
@@ -127,7 +127,7 @@ export class LocalCore extends LocalSpace implements Core {
   readonly wasDamaged: boolean
   protected readonly life: Life
   private readonly adoption: Adoption
-  private readonly room: Room
+  protected readonly room: Room
   private readonly compress: CompressOption
   protected readonly staging: Staging
   private readonly options: LocalCoreOptions
@@ -184,6 +184,7 @@ export class LocalCore extends LocalSpace implements Core {
         // A tool that inspects a store leaves it as it is.
         hasStagedData: () => options.refuseDamaged !== true && this.staging?.hasItems === true && !this.awaitsRoom,
         awaitsRoom: () => this.awaitsRoom,
+        hasNothing: () => this.staging !== undefined && this.room.holdsRequests,
         onDamaged: error => this.onDamaged?.(error),
         onReplaced: () => this.onReplaced(),
         onForkDropped: () =>
@@ -236,8 +237,9 @@ export class LocalCore extends LocalSpace implements Core {
       events: this.eventFeed,
       timeline: () => this.timeline(),
       draftRooms: () => this.room.draftRooms,
-      peerSummary: () => this.peer.summary(),
-      peerStatus: () => this.peer.status(),
+      holding: () => this.room.holding,
+      peerSummary: () => this.shown(this.peer.summary()),
+      peerStatus: () => this.shown(this.peer.status()),
       merge: () => this.staging.state,
       hasMoved: () => this.room.hasMoved,
       coreStatus: status => this.coreStatus(status),
@@ -307,12 +309,13 @@ export class LocalCore extends LocalSpace implements Core {
       // The name may come over a socket or a port, and `status` has to decode it.
       const parts = decodeKey(name)
       if (!parts.ok) throw parts.error
-      const { life, staging, turns, gate } = this
+      const { life, room, staging, turns, gate } = this
       const { platform, heldBytesMin } = this.options
       const statusSnapshot = (): StatusSnapshot => this.statusSnapshot()
       space = new NamedSpace({
         name,
         life,
+        room,
         staging,
         turns,
         gate,
@@ -428,14 +431,26 @@ export class LocalCore extends LocalSpace implements Core {
 
   join(options: CoreJoin): Promise<void> {
     const join = (): Promise<void> => this.compress.during(options.compress, () => this.room.join(options))
-    const joining = this.replicaGuard.unlessReplica(join).catch(error => {
-      // The caller may read the status before the peer has announced its change.
-      if (this.closed === undefined) this.statusFeed.onChange()
-      throw error
-    })
+    const endExpecting = this.expectJoin(options)
+    const joining = this.replicaGuard.unlessReplica(join).finally(endExpecting)
     // A join that is late is undone.
     const mayWait = options.background !== true && options.timeoutMs === undefined
     return mayWait ? joining.then(() => this.abandonedImport.untilFinished()) : joining
+  }
+
+  /**
+   * INVITE7, also before the first attempt of a join and between two of them. Returns what ends
+   * that.
+   */
+  expectJoin(options: CoreJoin): () => void {
+    const end = this.room.expect(options)
+    // The caller may read the status before the peer has announced its change.
+    const announce = (): void => void (this.closed === undefined && this.statusFeed.pushNow())
+    announce()
+    return () => {
+      end()
+      announce()
+    }
   }
 
   /** For the hosts of a cell, which have links of their own. */
@@ -674,6 +689,13 @@ export class LocalCore extends LocalSpace implements Core {
     this.compress.onChange()
     this.staging.refresh()
     this.statusFeed.onChange()
+  }
+
+  private shown<S extends PeerSummary>(summary: S): S {
+    const { room, peer } = this
+    if (room.currentJoin === undefined) return summary
+    const isAlone = room.isStranger && !peer.holdsRequests && peer.isAdmitted
+    return asShown(summary, room.holding, isAlone)
   }
 
   private coreStatus(status: PeerStatus): CoreStatus {

@@ -44,10 +44,11 @@ import type { Platform } from '../platform.ts'
 import { noRanges } from '../raft-group/state-machine/command.ts'
 import { checkStored, hasFound, versionOf } from '../raft-group/versioned.ts'
 import type { EngineSnapshot, Row, View } from '../storage/engine.ts'
+import { type ExportHost, stateToExport } from './export-state.ts'
 import { HeldSnapshots, type HeldState } from './held-snapshots.ts'
 import { decideAcrossIn, type HeldSpacesHost, prepareAcrossIn } from './held-spaces.ts'
 import type { FormerState } from './merge/former-state.ts'
-import type { Staging } from './merge/staging.ts'
+import type { FormerReader, Staging } from './merge/staging.ts'
 import { outcome, readFrom } from './outcome.ts'
 import { entriesOf, type Page, pageOf } from './page-read.ts'
 import { isPast, PastReads } from './past-reads.ts'
@@ -55,6 +56,7 @@ import { type ReadThreads, ReadThreadsUse } from './read-threads.ts'
 import { type Changes, isStepOfImport, scansData } from './readable/app-calls.ts'
 import { ReadableState } from './readable/readable-state.ts'
 import { isWholeView } from './readable/whole-view.ts'
+import type { Room } from './room/driver.ts'
 import type { Turns } from './turns.ts'
 import { Watches } from './watches.ts'
 import type { WriteGate } from './write-gate.ts'
@@ -75,6 +77,7 @@ export abstract class LocalSpace implements SpaceCore {
   readonly context: CoreContext = {}
   readonly isPeer = true
   protected abstract readonly life: Life
+  protected abstract readonly room: Pick<Room, 'holding' | 'currentJoin'>
   protected abstract readonly staging: Staging
   /** The clients of the present peer, which is replaced after a recovery or a full disk. */
   protected abstract get clients(): DataClients
@@ -236,10 +239,25 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
+    if (options.exports !== undefined) return stateToExport(this.exportHost, options)
     const pause = this.turns.pause(1)
     if (pause === undefined) return this.reading(options, this.takeForUsers)
     // The state is that of the call. Only the answer may wait for a turn, also a refusal.
     return after(pause, async () => this.reading(options, this.takeForUsers))
+  }
+
+  private get exportHost(): ExportHost {
+    const { clock, room, staging } = this
+    return {
+      clock,
+      holding: () => room.holding,
+      hasItems: () => staging.hasItems,
+      hasFormerData: () => staging.former(undefined, 'export') !== undefined,
+      isJoining: () => room.currentJoin !== undefined,
+      refusal: () => this.life.peer.refusal(),
+      take: options => this.reading(options, this.takeForUsers),
+      release: state => this.snapshots.release(state, 'users'),
+    }
   }
 
   private readonly takeForUsers = (options: CoreReadOptions): HeldState | Promise<HeldState> => {
@@ -475,7 +493,7 @@ export abstract class LocalSpace implements SpaceCore {
   }
 
   /** STAGE7 */
-  private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: 'snapshot' | 'read') {
+  private formerFor(read: ReadLevel & Pick<CoreReadOptions, 'isOfStore'>, by: FormerReader) {
     return read.consistency === 'local' && !read.isOfStore ? this.staging.former(this.spaceName, by) : undefined
   }
 
@@ -570,9 +588,9 @@ export abstract class LocalSpace implements SpaceCore {
     by: 'scans' | 'users',
     covers?: Covers,
   ): HeldState | Promise<HeldState> {
-    const former = this.formerFor(options, by === 'users' ? 'snapshot' : 'read')
+    const former = this.formerFor(options, by === 'scans' ? 'read' : options.exports ? 'export' : 'snapshot')
     if (former !== undefined) {
-      this.former = former
+      if (options.exports === undefined) this.former = former
       const state = this.snapshots.take(`former.${randomId(this.platform.random)}`, former, former.version, by)
       state.isDetached = true
       return state

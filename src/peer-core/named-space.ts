@@ -7,6 +7,7 @@ import type { StatusSnapshot } from '../core-ports/ports.ts'
 import { LocalSpace } from './local-space.ts'
 import type { Staging } from './merge/staging.ts'
 import type { LocalCoreOptions } from './options.ts'
+import type { Room } from './room/driver.ts'
 import type { Turns } from './turns.ts'
 import type { WriteGate } from './write-gate.ts'
 
@@ -14,6 +15,7 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
   /** The encoded name of the space. */
   readonly name: Uint8Array
   readonly life: Life
+  readonly room: Room
   readonly staging: Staging
   readonly turns: Turns
   readonly gate: WriteGate
@@ -23,6 +25,7 @@ export interface NamedSpaceOptions extends Pick<LocalCoreOptions, 'platform' | '
 
 export class NamedSpace extends LocalSpace {
   protected readonly life: Life
+  protected readonly room: Room
   protected readonly staging: Staging
   private readonly options: NamedSpaceOptions
   private current: { readonly peer: Peer; readonly clients: DataClients } | undefined
@@ -31,6 +34,7 @@ export class NamedSpace extends LocalSpace {
     super(options.platform, options.turns, options.gate, options.heldBytesMin)
     this.options = options
     this.life = options.life
+    this.room = options.room
     this.staging = options.staging
   }
 

@@ -5,6 +5,7 @@
 
 import type { ClusterStatus, DatabaseEvent } from '../api/types.ts'
 import type { PeerEvent, PeerStatus, PeerSummary } from '../cluster/peer-types.ts'
+import type { Holding } from '../core-ports/holding.ts'
 import type { CoreStatus, DraftRooms, StatusSnapshot } from '../core-ports/ports.ts'
 import type { Cancel, Platform } from '../platform.ts'
 import { clusterStatus, differences, members, type Standing, standingOf } from './cluster-status.ts'
@@ -58,6 +59,7 @@ export interface StatusSource {
   readonly events: EventFeed
   timeline(): string
   draftRooms(): DraftRooms
+  holding(): Holding
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']
@@ -86,7 +88,7 @@ export class StatusFeed {
 
   /** `status` is always fresh: reads and checkpoints change its numbers without causing a push. */
   statusSnapshot(): StatusSnapshot {
-    if (this.due !== undefined) this.push()
+    if (this.due !== undefined) this.pushNow()
     const { latest } = this
     return lazily({
       cluster: () => latest.cluster,
@@ -94,12 +96,13 @@ export class StatusFeed {
       status: () => this.status(),
       timeline: this.source.timeline,
       draftRooms: this.source.draftRooms,
+      holding: this.source.holding,
     })
   }
 
   /** @param isPatient See `Backend.subscribe`. */
   subscribe(listener: (statusSnapshot: StatusSnapshot) => void, isPatient: boolean): () => void {
-    if (this.due !== undefined) this.push()
+    if (this.due !== undefined) this.pushNow()
     const listeners = isPatient ? this.patient : this.listeners
     listeners.add(listener)
     listener(this.latest)
@@ -115,8 +118,8 @@ export class StatusFeed {
     const { clock } = this.source.platform
     const everyMs = this.listeners.size > 0 ? pushEveryMs : patientEveryMs
     const restMs = this.pushedMs + everyMs - clock.now()
-    if (restMs <= 0) this.push()
-    else this.due = clock.after(restMs, () => this.push())
+    if (restMs <= 0) this.pushNow()
+    else this.due = clock.after(restMs, () => this.pushNow())
   }
 
   /** Drops the push that is due, because the core is closing. */
@@ -125,7 +128,7 @@ export class StatusFeed {
     this.due = undefined
   }
 
-  private push(): void {
+  pushNow(): void {
     this.due?.()
     this.due = undefined
     this.pushedMs = this.source.platform.clock.now()
@@ -153,6 +156,7 @@ export class StatusFeed {
       status: () => this.status(),
       timeline: source.timeline,
       draftRooms: source.draftRooms,
+      holding: source.holding,
     })
   }
 
@@ -175,6 +179,9 @@ function lazily(
     },
     get draftRooms() {
       return make.draftRooms()
+    },
+    get holding() {
+      return make.holding()
     },
     get cluster() {
       made.cluster ??= make.cluster()

@@ -10,6 +10,7 @@
 
 import type { DatabaseEvent } from '../api/types.ts'
 import { errorToRecord, HarmonyError } from '../base/errors.ts'
+import type { Holding } from '../core-ports/holding.ts'
 import { type MethodName, methods } from '../core-ports/methods.ts'
 import { buffersOf } from '../core-ports/pack.ts'
 import type { Core, CoreJoin, StatusSnapshot } from '../core-ports/ports.ts'
@@ -250,7 +251,10 @@ class Pusher {
   private events: PushedEvent[] = []
   private isUnderWay = false
   private isScheduled = false
-  private sent: { readonly timeline: string; readonly room: KnownRoom | undefined } | undefined
+  /** A change of these must not be overtaken by the answer of a call. */
+  private sent:
+    | (Pick<StatusSnapshot, 'timeline'> & { holding: Holding | undefined; room: KnownRoom | undefined })
+    | undefined
 
   constructor(opened: OpenedCore, port: RpcPort) {
     this.opened = opened
@@ -298,10 +302,10 @@ class Pusher {
     const { latest, events, sent } = this
     if (latest === undefined && (this.isUnderWay || events.length === 0)) return
     const mirror = latest ?? this.opened.core.statusSnapshot()
-    const { timeline = mirror.cluster.clusterId } = mirror
+    const { timeline = mirror.cluster.clusterId, holding } = mirror
     const room = this.opened.room?.known
-    if (this.isUnderWay && timeline === sent?.timeline && room === sent.room) return
-    this.sent = { timeline, room }
+    if (this.isUnderWay && timeline === sent?.timeline && room === sent.room && holding === sent.holding) return
+    this.sent = { timeline, holding, room }
     this.latest = undefined
     this.events = []
     this.isUnderWay = true

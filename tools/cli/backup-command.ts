@@ -8,7 +8,8 @@ import { openSource } from './import-command.ts'
 import { type Output, ReaderGone } from './output.ts'
 import { ProgressLine } from './progress.ts'
 
-export interface BackupOptions extends ReadingOptions {
+export interface BackupOptions extends Omit<ReadingOptions, 'consistency'> {
+  readonly consistency?: ReadingOptions['consistency']
   readonly format: 'auto' | 'binary' | 'jsonl'
 }
 
@@ -24,7 +25,7 @@ export async function backup(file: string, options: BackupOptions, output: Outpu
     if (through === 'directory' && (await hasReplica(core)))
       output.note(`warning: ${dir} has the copy of a hosted room, which this backup leaves out; back up the host`)
     const { consistency, timeoutMs, space } = options
-    const exported = dataOf(db, options).export({ format, consistency, timeoutMs })
+    const exported = dataOf(db, options).export({ format, timeoutMs, ...(consistency && { consistency }) })
     await save(file, exported, space === undefined ? db.status().storage.bytes : undefined, options, output)
   })
 }

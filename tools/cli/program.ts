@@ -216,7 +216,8 @@ export function createProgram(
         .choices(['auto', 'binary', 'jsonl'])
         .default('auto'),
     )
-    .addOption(consistency())
+    // During a merge, an explicit `linearizable` accepts a backup without the peer's own data.
+    .addOption(consistency().default(undefined))
     .action((file: string, options) => backup(file, options, output))
 
   inSpace(program.command('restore'))

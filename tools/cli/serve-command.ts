@@ -138,6 +138,9 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     },
     joinsByLink: given.link !== undefined || given.room === undefined,
   })
+  // A new peer must not answer for its room before its first attempt to join, or between two.
+  const expected = joinOf(options, [])
+  let endExpecting = (): void => {}
   const collections = await collectionsOf(rules?.rules, onEvent)
   const db = await assemble(core, { layers: { collections, live: createLivePage, random: nodeRandom }, onEvent })
   let withdraw = async (): Promise<void> => {}
@@ -145,6 +148,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
   let timers: Awaited<ReturnType<typeof runTimers>> | undefined
   let running: RunningWitness | undefined
   try {
+    if (expected !== undefined) endExpecting = core.expectJoin(coreJoin({ ...expected, signaling: [] }))
     running = await runWitness(options.witness, tell)
     const isSocket = (path: string) => path === signalPath || path === controlPath || (!!rules && isGuestPath(path))
     const { server, address, local } = await daemon.listen('/health', request => isSocket(pathOf(request)))
@@ -206,6 +210,7 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
     own = { url: `ws://${local}${signalPath}`, signaling }
     const join = joinOf(options, [own.url])
     const onJoined = async (): Promise<void> => {
+      endExpecting()
       void guests?.open()
       if (rules !== undefined && hasTimerCode(rules.rules))
         timers ??= await runTimers(

@@ -53,6 +53,8 @@ export interface LifeOptions extends PeerOptions {
   readonly hasStagedData?: () => boolean
   /** See `PeerHost`. */
   readonly awaitsRoom?: () => boolean
+  /** See `PeerHost.hasNothing`. */
+  readonly hasNothing?: () => boolean
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
   /** A forked peer has given up its history for that of the room. */
@@ -391,6 +393,7 @@ export class Life {
       // After damage, some staged data may be in the room already, and only the room knows which.
       hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
       awaitsRoom: () => this.options.awaitsRoom?.() === true,
+      hasNothing: () => this.options.hasNothing?.() === true,
       // Inside the peer's constructor, the machine cannot read the peer's view yet.
       onView: () =>
         this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),

@@ -25,6 +25,8 @@ export interface Vitals {
   hasLeftHome(): boolean
   /** The store was dropped for a room, and has received none of its data. */
   awaitsData(): boolean
+  /** INVITE7 */
+  hasNothing(): boolean
   membership(): Membership
   /** A leader was known a moment ago. */
   isElecting(): boolean
@@ -67,10 +69,13 @@ function hasLeft({ desired, phase }: State, vitals: Vitals): boolean {
  * its history there: writes would be acknowledged, and then discarded. Nor does a forked peer, or
  * one whose empty store would answer for the data that it has had.
  */
-export function holdsRequests(state: State, { hasData, isForked, awaitsData }: Vitals): boolean {
+export function holdsRequests(state: State, vitals: Vitals): boolean {
+  const { hasData, isForked, awaitsData } = vitals
   if (isForked() || (awaitsData() && standingIn(state.phase) !== 'member')) return true
   const visit = seekingVisit(state)
-  return visit !== undefined && (!hasData() || visit.desired.options.onConflict === 'discard-local')
+  if (visit !== undefined) return !hasData() || visit.desired.options.onConflict === 'discard-local'
+  // Once the peer has turned to the room's cluster, its requests wait for the leader there.
+  return !hasData() && vitals.hasNothing() && vitals.membership().isSoleVoter
 }
 
 /** A newcomer with data that may not be the room's takes writes while it looks for the room. */

@@ -4,14 +4,16 @@
  */
 
 import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types.ts'
+import { isHarmonyError } from '../../base/errors.ts'
 import { exportNames, importNames, optionsOf } from '../../core-ports/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core-ports/options.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
-import type { Backend, Data } from '../../core-ports/ports.ts'
+import type { Backend, CoreReadOptions, Data } from '../../core-ports/ports.ts'
+import { unlessAborted } from '../abort.ts'
 import type { ReadFallback } from '../reader.ts'
 import type { TransferLayer } from '../transfers.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
-import { streamOf } from './stream-of.ts'
+import { type Chunked, streamOf } from './stream-of.ts'
 
 const formats = ['binary', 'jsonl'] as const
 
@@ -28,20 +30,44 @@ export function exportFrom(
 ): ExportStream {
   const given = optionsOf(options, exportNames)
   const format = oneOf(given.format ?? 'binary', formats, 'format')
-  const named = readOptions(given)
-  const read = (given.consistency === undefined ? fallback?.optionsOf(named) : undefined) ?? named
+  const exports = given.consistency === 'linearizable' ? 'room' : 'device'
+  const named: CoreReadOptions = { ...readOptions(given), exports }
   const signal = signalOf(given)
   // The state is that of the call, even if the rest has to be loaded first.
-  const take = (how: typeof read) =>
-    Promise.resolve(core.snapshot({ ...how, isWhole: true })).then(snapshot => ({ snapshot, read: how }))
-  // Each opening begins with an election. A backup waits for it: the device may be far behind.
-  const mayWait = read.consistency !== named.consistency && core.statusSnapshot().cluster.health === 'electing'
-  const taking = mayWait ? (async () => take(named))().catch(() => take(read)) : take(read)
-  const open = async () => {
-    const [taken, { chunksOfExport }] = await Promise.all([taking, transfers.loadExport()])
-    return chunksOfExport({ core, whole, ...taken, format, signal })
-  }
-  return streamOf(open()) as ExportStream
+  const open = (read: CoreReadOptions): Promise<Chunked> =>
+    Promise.all([core.snapshot({ ...read, isWhole: true }), transfers.loadExport()]).then(
+      ([snapshot, { chunksOfExport }]) => chunksOfExport({ core, whole, snapshot, read, format, signal }),
+    )
+  const opening =
+    given.consistency === undefined && fallback ? openOrFallBack(core, fallback, named, open) : open(named)
+  const wanted = unlessAborted(opening, signal, false)
+  // The snapshot of a cancelled export may still arrive.
+  wanted.catch(() => opening.then(chunks => chunks.end())).catch(() => {})
+  return streamOf(wanted) as ExportStream
+}
+
+/** Unlike other reads (D12), an export waits for a slow quorum: the device may be far behind. */
+function openOrFallBack(
+  core: Data,
+  fallback: ReadFallback,
+  named: CoreReadOptions,
+  open: (read: CoreReadOptions) => Promise<Chunked>,
+): Promise<Chunked> {
+  const { cluster, holding } = core.statusSnapshot()
+  const local: CoreReadOptions = { ...named, consistency: 'local' }
+  const isCutOff = fallback.optionsOf(named).consistency === 'local'
+  // Each opening begins with an election.
+  if (isCutOff && cluster.health !== 'electing') return open(local)
+  // Without `holding`, the local data may be none at all.
+  if (!isCutOff && holding === undefined) return open(named)
+  return (async () => open(named))().catch(error => {
+    const isUnanswered = isHarmonyError(error, 'NO_QUORUM') || isHarmonyError(error, 'TIMEOUT')
+    const now = core.statusSnapshot().holding
+    // A join that has failed meanwhile has left the device as empty as it was.
+    const hasData = now !== 'nothing' && (holding !== 'nothing' || now === 'room')
+    if (holding !== undefined && !(isUnanswered && hasData)) throw error
+    return open(local)
+  })
 }
 
 export async function importInto(

@@ -20,6 +20,7 @@
 import type { Database, Transaction } from '../../api/types.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, type HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { standsIn } from '../../core-ports/holding.ts'
 import { lacksData } from '../../core-ports/missing-data.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import type { Backend, StatusSnapshot, Uploading } from '../../core-ports/ports.ts'
@@ -304,13 +305,13 @@ export class Sender {
 }
 
 function reachOf(status: StatusSnapshot, home: string | undefined): Reach {
-  const { cluster } = status
+  const { cluster, holding, draftRooms } = status
   const { health, room, access } = cluster
   // The drafts of a guest without access, or whose room is gone, are refused at once.
   const isExcluded = health === 'left' && access !== undefined
   // A draft may need the data that are missing, and the watermark is among those.
   if (!isExcluded && ((health !== 'ok' && health !== 'solo') || lacksData(cluster))) return 'nowhere'
-  if (home === undefined && status.draftRooms?.isSought) return 'seeking'
+  if (home === undefined && (holding === undefined ? draftRooms?.isSought : standsIn(holding))) return 'seeking'
   if (home === undefined) return health === 'solo' ? 'alone' : 'room'
   // A peer alone in its room still looks for the others, whose data may not get its writes.
   return health === 'solo' || home.normalize() !== room?.normalize() ? 'away' : 'room'

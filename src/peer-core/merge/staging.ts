@@ -14,7 +14,8 @@
  *       after the data were dropped, that is a new one of its own, and the peer has its data again.
  *       The app's calls wait for them (WHOLE1).
  * STAGE7  Until the merge ends, local snapshots show the state from before it. So do other local
- *       reads while no batch can be added. That ends early if the merge stalls despite a quorum.
+ *       reads while no batch can be added. That ends early if the merge stalls despite a quorum,
+ *       except for exports (WHOLE5).
  * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
  *       It shows it until it is a member again, also after a restart. If it ends up in another
  *       cluster, the rows of that state become the items.
@@ -70,6 +71,8 @@ function withRemedy(cause: unknown): unknown {
   const message = `this device has no space for a copy of its data, and keeps them (${cause.message}); free space, or join with onConflict: 'discard-local' to give them up`
   return new HarmonyError('QUOTA', message, { cause })
 }
+
+export type FormerReader = 'read' | 'snapshot' | 'export'
 
 export class Staging {
   private readonly host: StagingHost
@@ -153,19 +156,21 @@ export class Staging {
   }
 
   /** STAGE7. Undefined: the store answers. */
-  former(space: Uint8Array | undefined, by: 'snapshot' | 'read'): FormerState | undefined {
-    const file = this.fileToShow
+  former(space: Uint8Array | undefined, by: FormerReader): FormerState | undefined {
+    const file = by === 'export' && this.hasItems && this.copy!.isSealed ? this.copy : this.fileToShow
     if (file === undefined || (by === 'read' && this.canAdd && !this.isRestoring)) return undefined
     const name = keyText(space ?? new Uint8Array())
     const pages = file.pages.get(name)
     if (pages === undefined) return undefined
     this.refresh()
-    this.shown ??= { file, spaces: new Map() }
     const load = async (at: number) => {
       if (this.files.includes(file)) return (await file.page(at)).items
       throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state was from before a merge, which has ended; read again')
     }
-    const state = this.shown.spaces.get(name) ?? new FormerState(pages, at => this.queue.run(() => load(at)))
+    const open = (): FormerState => new FormerState(pages, at => this.queue.run(() => load(at)))
+    if (file.isExpired) return open()
+    this.shown ??= { file, spaces: new Map() }
+    const state = this.shown.spaces.get(name) ?? open()
     this.shown.spaces.set(name, state)
     return state
   }

@@ -5,9 +5,10 @@
 import { unreachable } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
-import { decodeHome, roomHash } from '../../cluster/life/home.ts'
+import { decodeHome, isAtHome, roomHash } from '../../cluster/life/home.ts'
 import { closed } from '../../cluster/life/messages.ts'
 import { fatalError } from '../../cluster/refusals.ts'
+import type { Holding } from '../../core-ports/holding.ts'
 import { coreJoin } from '../../core-ports/join-options.ts'
 import { decodeLink, encodeLink, formerOf } from '../../core-ports/link.ts'
 import { invalid } from '../../core-ports/options.ts'
@@ -21,6 +22,7 @@ import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
 import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
 import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
 import { outcome } from '../outcome.ts'
+import { holdingOf } from './holding.ts'
 import { LinkFile, type Passage } from './link-file.ts'
 import * as machine from './machine.ts'
 import { draftRooms, onlyInserts, passageOf, withPassage } from './passages.ts'
@@ -58,6 +60,8 @@ export class Room {
   /** A queue, so that no effect re-enters the machine. The first event is being handled. */
   private readonly events: machine.Event[] = []
   private readonly callers = new Map<machine.CallId, Answer>()
+  /** See `expect`. */
+  private expected: readonly CoreJoin[] = []
   private lastCall: machine.CallId = 0
 
   constructor(host: RoomHost) {
@@ -77,7 +81,42 @@ export class Room {
   }
 
   get draftRooms(): DraftRooms {
-    return draftRooms(this.file.passages, this.link, this.view)
+    return draftRooms(this.file.passages, this.link, this.view, this.holding)
+  }
+
+  get holding(): Holding {
+    const { link, view, expected } = this
+    // A tool does not join the room of the stored link, but the device is on its way there.
+    const isLinked = link !== undefined && view.stay === undefined && !view.hasData
+    return holdingOf(view, expected[0] ?? (isLinked ? { room: decodeLink(link).room, bootstrap: false } : undefined))
+  }
+
+  /** The join of the stay, or else one that is about to begin. */
+  get currentJoin(): CoreJoin | undefined {
+    return this.view.stay ?? this.expected[0]
+  }
+
+  /** INVITE7 */
+  get holdsRequests(): boolean {
+    const join = this.currentJoin
+    return join !== undefined && join.onConflict !== 'merge' && this.holding === 'nothing'
+  }
+
+  /** The peer is a cluster of its own, and looks for a room that it may not found. */
+  get isStranger(): boolean {
+    const { stay, home, hasOtherMembers } = this.view
+    return stay?.bootstrap === false && !hasOtherMembers && !isAtHome(home, roomHash(stay.room))
+  }
+
+  /** Counts a join as the current one while the peer has no stay. Returns what ends that. */
+  expect(join: CoreJoin): () => void {
+    const own = { ...join }
+    const set = (expected: readonly CoreJoin[]): void => {
+      this.expected = expected
+      this.host.onChange()
+    }
+    set([...this.expected, own])
+    return () => set(this.expected.filter(other => other !== own))
   }
 
   get hasMoved(): boolean {

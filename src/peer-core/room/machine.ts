@@ -46,6 +46,7 @@ import {
 } from '../../core-ports/link.ts'
 import { invalid } from '../../core-ports/options.ts'
 import type { CoreJoin, CoreMove, CoreShare } from '../../core-ports/ports.ts'
+import { holdingOf } from './holding.ts'
 import type { Links, Remembered } from './link-file.ts'
 
 // State
@@ -136,6 +137,8 @@ export interface View {
   /** See `holdsRequests` in `cluster/life/health.ts`. */
   readonly holdsRequests: boolean
   readonly hasData: boolean
+  /** The store is a cluster of its own, or has all that its cluster had when it was admitted. */
+  readonly isAdmitted: boolean
   readonly hasOtherMembers: boolean
   readonly voters: CoreJoin['voters']
   /** Undefined in a room without a witness. */
@@ -461,7 +464,6 @@ function leaveRoom(machine: Machine, call: Call): void {
   begin(machine, 'leave', [leave(), store(machine.links)], [call])
 }
 
-/** A first join or a repair ends with a leave. A member stays, and only its call ends. */
 function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void {
   const { change, view } = machine
   // A join tries each Unicode form of the name.
@@ -470,18 +472,15 @@ function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void
     other.type === 'join' && isOfRoom(other.join.room) && other.join.background !== true
   const [job] = change?.jobs ?? []
   const isOwn = job?.type === 'enter' && change!.kind !== 'return' && change!.callers.some(isMeant)
-  const isSwitch = isOwn && change!.kind === 'switch'
-  // SWITCH3
-  const goesOn = isOnItsWay(machine, view) || (isSwitch && (isDropped(machine) || view.isDropping))
-  if (isSwitch && !goesOn) {
-    const jobs = undo(machine, change!, job)
+  const way = wayBack(machine, isOwn ? change : undefined)
+  if (way === 'return') {
+    const jobs = undo(machine, change!, job!)
     const callers = [...change!.callers, call]
     return proceed(machine, { ...change!, kind: 'return', jobs, callers, error: leftWhileJoining() })
   }
-  const isUnsettled = view.isRepairing || view.home.standing !== 'member'
-  const isNew = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && isUnsettled)
-  const isSwitchingOn = isSwitching(machine.links, view)
-  if (!goesOn && !isSwitchingOn && (isOwn || (isNew && isOfRoom(view.stay?.room)))) return leaveRoom(machine, call)
+  // A first join or a repair ends with a leave. A member stays, and only its call ends.
+  const hasBegunStay = isOfRoom(machine.joined) || (machine.passed.some(isMeant) && !isSettled(view))
+  if (way === 'leave' && (isOwn || (hasBegunStay && isOfRoom(view.stay?.room)))) return leaveRoom(machine, call)
   const ended = [...(isOwn ? change!.callers : []), ...machine.passed].filter(isMeant)
   if (ended.length > 0) machine.effects.push({ type: 'dropDecisions' })
   if (isOwn) machine.change = { ...change!, callers: change!.callers.filter(one => !isMeant(one)) }
@@ -489,6 +488,19 @@ function cancel(machine: Machine, call: Extract<Call, { type: 'cancel' }>): void
   for (const one of ended) answer(machine, one, leftWhileJoining())
   answer(machine, call)
 }
+
+/**
+ * How a cancelled join can be taken back (SWITCH2, SWITCH3).
+ * @param change The change that runs for that join.
+ */
+function wayBack(machine: Machine, change: Change | undefined): 'return' | 'leave' | 'none' {
+  const { links, view } = machine
+  if (isOnItsWay(machine, view)) return 'none'
+  if (change?.kind === 'switch') return isDropped(machine) || view.isDropping ? 'none' : 'return'
+  return isSwitching(links, view) ? 'none' : 'leave'
+}
+
+const isSettled = (view: View): boolean => !view.isRepairing && ['room', 'merging'].includes(holdingOf(view))
 
 // Joins
 

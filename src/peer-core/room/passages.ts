@@ -4,7 +4,8 @@
  * A passage is noted when a join begins, and counts only once the data are in its target. So a join
  * that fails needs no undoing: the next one for that room replaces the note.
  */
-import { isAtHome, type RoomHash, roomHash } from '../../cluster/life/home.ts'
+import { type RoomHash, roomHash } from '../../cluster/life/home.ts'
+import { type Holding, standsIn } from '../../core-ports/holding.ts'
 import { formerOf } from '../../core-ports/link.ts'
 import type { CoreJoin, DraftRooms } from '../../core-ports/ports.ts'
 import type { Passage } from './link-file.ts'
@@ -53,30 +54,21 @@ export function onlyInserts(passages: readonly Passage[], link: string | undefin
   return passages.map(one => (one.takes === 'all' && names.includes(one.to) ? { ...one, takes: 'inserts' } : one))
 }
 
-/** On the way to another room, the user edits the former data, unless the app has given them up. */
-const showsFormerData = (view: View): boolean =>
-  view.stay?.onConflict === 'merge' || (view.stay?.onConflict !== 'discard-local' && view.hasData)
-
-/** Such a store takes writes, but the drafts of a room would be refused there, or lost with it. */
-function isSought(view: View): boolean {
-  const { stay, home } = view
-  if (view.hasOtherMembers) return false
-  // A join has ended after it had dropped the former store.
-  if (stay === undefined)
-    return !view.hasData && (home.standing === 'none' ? view.isReplaced : home.standing === 'asked')
-  if (stay.bootstrap === true || isAtHome(home, roomHash(stay.room))) return false
-  if (stay.bootstrap === 'auto') return view.isReplaced && !view.hasData
-  return stay.onConflict === 'discard-local' || !view.hasData
-}
-
 /** @param link The stored link, which names the room's moves. */
-export function draftRooms(passages: readonly Passage[], link: string | undefined, view: View): DraftRooms {
+export function draftRooms(
+  passages: readonly Passage[],
+  link: string | undefined,
+  view: View,
+  holding: Holding,
+): DraftRooms {
   const { stay } = view
-  // An emptied store has the data of no room, unless they are coming back from a staged copy.
-  const own = stay === undefined && isSought(view) && view.copy === undefined ? undefined : roomOfData(passages, view)
+  const isSought = standsIn(holding)
+  // An emptied store has the data of no room.
+  const own = stay === undefined && isSought ? undefined : roomOfData(passages, view)
   const sought = stay === undefined ? own : roomHash(stay.room)
-  const current = own !== undefined && own !== sought && showsFormerData(view) ? own : sought
-  if (current === undefined) return { current, isSought: isSought(view), left: [] }
+  // On the way to another room, the user edits the former data, unless the app has given them up.
+  const current = isSought || stay?.onConflict === 'discard-local' ? sought : (own ?? sought)
+  if (current === undefined) return { current, isSought, left: [] }
   const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])
   for (const { room } of formerOf(link)) rooms.set(room, 'all')
   for (const { cluster, from, to, takes = cluster === view.cluster ? 'all' : undefined } of passages) {
@@ -87,5 +79,5 @@ export function draftRooms(passages: readonly Passage[], link: string | undefine
     const takes = rooms.get(from) ?? 'none'
     return takes === 'all' ? [] : [{ room: from, takes }]
   })
-  return { current, isSought: isSought(view), left }
+  return { current, isSought, left }
 }

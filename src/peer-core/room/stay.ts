@@ -8,6 +8,8 @@
  * INVITE5  With `merge` or `discard-local`, such a join ends a conflict in the room, or is rejected
  *       (ROOM15). `open` does so only for a peer without other members: all devices of an app
  *       pass the same options.
+ * INVITE7  A device with nothing yet (`holding.ts`) commits and confirms nothing alone, from the
+ *       call of `join` on. Only a join with `merge` lets it: its writes then come along.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'

@@ -70,7 +70,10 @@ export const viewOf = ({ life, platform: { random }, copy }: Seen, stays: Stays)
     return life.peer.holdsRequests
   },
   get hasData() {
-    return life.peer.summary().hasData
+    return life.peer.hasData
+  },
+  get isAdmitted() {
+    return life.peer.isAdmitted
   },
   get hasOtherMembers() {
     return membershipOf(life.peer.id, life.peer.progress().raft).hasOtherMembers

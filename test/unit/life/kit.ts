@@ -42,6 +42,7 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
       isForked: () => sight.isForked === true,
       hasLeftHome: () => sight.home?.standing === 'left',
       awaitsData: () => false,
+      hasNothing: () => false,
       membership: () => membership,
       isElecting: () => false,
       now: () => now,

@@ -81,12 +81,11 @@ const isHome = ({ home }: World, { room }: CoreJoin): boolean => home.room === h
 function viewOf(world: World): View {
   const { home, stay, last, phase, copy, isAbandoned, hasData } = world
   return {
-    ...{ home, stay, last, isAbandoned, isSealed: isAbandoned, cluster: clusterOf(world.room) },
+    ...{ home, stay, last, hasData, isAbandoned, isSealed: isAbandoned, cluster: clusterOf(world.room) },
     ...{
       isOver: false,
       isDropping: false,
       isReplaced: false,
-      hasData: false,
       isForked: false,
       isRepairing: false,
       isTurnedAway: false,
@@ -96,6 +95,7 @@ function viewOf(world: World): View {
     isSearching:
       stay?.background === true && phase === 'looking' && !(isHome(world, stay) && home.standing === 'member'),
     isMember: phase === 'member',
+    isAdmitted: phase !== 'asking',
     hasLeft: stay === undefined && last !== undefined && isHome(world, last) && home.standing === 'left',
     holdsRequests: phase === 'looking' && !hasData,
     hasOtherMembers: hasData && world.room !== 'f',
