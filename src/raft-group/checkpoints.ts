@@ -403,6 +403,8 @@ export class Checkpoints {
     // Of a group whose replica is gone, the store only knows where its log began at first.
     const front = lsn(Math.max(this.front, Math.min(...needed)))
     this.unsaved = { ...this.unsaved, bytes: 0 }
+    // Another compaction is worth a try, even if the file keeps its size.
+    if (engine.removedBytes > wastedBytesMin && this.compactedTo !== undefined) this.compactedTo = 0
     const rows = others.map(({ member, note }) => member.noteRow(note))
     engine.checkpoint(
       own.note,

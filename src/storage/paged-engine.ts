@@ -94,6 +94,8 @@ export class PagedEngine implements GroupEngine, SharedTree {
   /** Bytes written since the last checkpoint. */
   private bytesSince = 0
   private removedSince = 0
+  /** The pages that the last checkpoint could not free, because snapshots held them. */
+  private heldAtCheckpoint = 0
   private readonly pace = new CheckpointPace()
 
   constructor({ store, clock, pool, tree, meta, note, makeHistory, together }: EngineBeginning) {
@@ -292,9 +294,12 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.bytesSince
   }
 
-  /** Data that were removed since the last checkpoint. Their space is free after the next one. */
+  /**
+   * Data that were removed since the last checkpoint, or whose snapshots have ended since. Their
+   * space is free after the next one.
+   */
   get removedBytes(): number {
-    return this.removedSince
+    return this.removedSince + Math.max(0, this.heldAtCheckpoint - this.tree.held.pages) * this.pool.pageBytes
   }
 
   /** Pages that the next checkpoint has to write. */
@@ -368,6 +373,7 @@ export class PagedEngine implements GroupEngine, SharedTree {
           const meta = encodeMeta({ root: this.tree.root, applied, keys, bytes, history: this.history?.meta() })
           this.bytesSince = 0
           this.removedSince = 0
+          this.heldAtCheckpoint = this.tree.held.pages
           const transient = new Set(this.tree.keptPages())
           for (const page of this.history?.unfinished ?? []) transient.add(page)
           const pages = this.pool.beginCheckpoint(transient)

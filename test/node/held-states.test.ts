@@ -3,6 +3,7 @@
  * most its own size, however often its keys are overwritten, and several stay within a limit.
  * `DEEP=1` writes a million versions instead of twenty thousand.
  */
+import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -82,6 +83,22 @@ test(`pitfall 38: a key overwritten ${versions} times stays readable in a snapsh
   console.log(`one version: ${usedBytes} bytes of pages, ${logBytes} of log, ${closedBytes} closed`)
   console.log(`${versions} versions: ${most} on the disk with the snapshot (${held.snapshots.bytes} for it alone), `)
   console.log(`  ${after.usedBytes} of pages and ${after.logBytes} of log after it, ${closedAfter} closed`)
+})
+
+test('the file shrinks without further writes once a snapshot has released deleted values', async () => {
+  const dir = folder.in('released')
+  const db = await openLocal(dir, { files: unsyncedFiles })
+  for (let n = 0; n < 6; n++) await db.put(['photo', n], new Uint8Array(randomBytes(700_000)))
+  await db.compact()
+  const snapshot = await db.snapshot()
+  for (let n = 0; n < 5; n++) await db.delete(['photo', n])
+  // The checkpoint after the deletions cannot free their pages.
+  await db.compact()
+  expect(db.status().storage.fileBytes).toBeGreaterThan(4_000_000)
+  await snapshot.close()
+  await db.close()
+  expect(fs.statSync(join(dir, 'pages.pages')).size).toBeLessThan(2 * megabyte)
+  await checkStore(dir)
 })
 
 test('a snapshot costs at most its own size; several are evicted when they cost too much', async () => {
