@@ -272,9 +272,9 @@ export class ClusterFacade extends Handle implements Cluster {
   /**
    * Starts a new cluster from this peer alone, after a majority of the voters is lost for good. The
    * new cluster has a new id and this peer's data. Data that only other peers had is lost, and
-   * unacknowledged writes at the end of this peer's log become committed. Pending calls fail;
-   * watches and snapshots end. The peer stays in its room, separate from the old cluster. Other
-   * survivors join with `onConflict: 'merge'`.
+   * unacknowledged writes at the end of this peer's log become committed. Pending calls fail,
+   * except a join that lacks only a quorum. Watches and snapshots end. The peer stays in its room,
+   * separate from the old cluster. Other survivors join with `onConflict: 'merge'`.
    * @throws VALIDATION (not confirmed; there is a leader; this peer is alone, or has no data),
    *   CLOSED, QUOTA, CORRUPT, STORAGE_LOST.
    */

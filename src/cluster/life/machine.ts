@@ -233,8 +233,11 @@ interface Paused {
 export type Job =
   /** Closes the files and starts a paused peer from what is on disk. */
   | { readonly type: 'opening'; readonly full: FullDisk }
-  /** Reopens the peer as the only member of a new cluster (`peer-files/recover.ts`). */
-  | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId }
+  /**
+   * Reopens the peer as the only member of a new cluster (`peer-files/recover.ts`).
+   * `keeps`: the join that waits for it.
+   */
+  | { readonly type: 'recovering'; readonly caller: CallId; readonly replaces?: ClusterId; readonly keeps?: CallId }
   /** Reopens a copied or restored store under a new id. The peer asks for admission (ROOM4). */
   | { readonly type: 'renaming' }
   /** Tests whether the disk has space again. */
@@ -533,7 +536,7 @@ function finish(machine: Machine, job: Job, error: HarmonyError | undefined): vo
       // The files did not open, or the new peer has failed already.
       if (view.failure !== undefined) return fail(machine, { error: error ?? view.failure.error, repair: 'none' })
       // The new cluster owns the room, even if the old majority comes back.
-      if (error === undefined && desired.type === 'room' && !isWaiting(machine, 'join'))
+      if (error === undefined && desired.type === 'room' && (!isWaiting(machine, 'join') || desired.id === job.keeps))
         machine.desired = { ...desired, options: { ...desired.options, bootstrap: 'settled' } }
       return go(machine, outside)
     }
@@ -636,12 +639,15 @@ function recover(machine: Machine): void {
   )
     return answer(machine, 'recover', messages.nothingToRecover())
   const why = messages.recovering()
-  refuseJoin(machine, why)
+  // A failed join leaves the room. One that lacks only a quorum gets that from the recovery.
+  const { phase } = machine
+  const isInside = phase.type === 'catchingUp' && phase.visit.desired.id === waitingJoin(machine)
+  if (!isInside) refuseJoin(machine, why)
   answer(machine, 'resolve', why)
   machine.effects.push({ type: 'stop', why })
   // A log without the vote admits no device, so it must not hold the room against a recovery.
   const stale = witness?.log?.votes === false ? { replaces: witness.log.cluster } : {}
-  go(machine, { type: 'recovering', caller: caller.id, ...stale })
+  go(machine, { type: 'recovering', caller: caller.id, ...stale, ...(isInside && { keeps: phase.visit.desired.id }) })
 }
 
 /** FORK5. No leader counts on this peer, so it has no duties to hand over. */
