@@ -13,9 +13,11 @@ const told: Readonly<Record<string, string>> = {
   'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
   'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',
   'reads-amid-a-replace.json': 'restores a large file',
+  'recovery-amid-a-join.json': 'bob recovers',
   'second-merge-of-a-migrated-copy.json': 'the merge of bob fails with TIMEOUT',
   'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
   'switch-cut-short.json': 'the switch of bob will meet',
+  'witness-full-amid-an-import.json': 'If a witness is full, raise its limit',
   'witness-put-back-before-a-move.json': 'ada recovers',
 }
 

@@ -58,6 +58,7 @@ it('no event gains an excuse, and no excuse gains a code', () => {
     'wrong clock: wrong-clock host-clock-jump',
     'first download:',
     'import without quorum: import-interrupted large-import',
+    'import on a full witness: large-import',
     'fenced backup: LOCKED directory-put-back second-host',
     'refused restore: ABSENT VALIDATION EXISTS room-replaced restore-left-over',
   ])

@@ -80,6 +80,18 @@ async function excuseWithoutQuorum(scene: Scene, isOver: () => boolean): Promise
   } while (!isOver())
 }
 
+/** The stated limit: from when a device finds the witness full, until the import has ended. */
+async function excuseFullWitness(scene: Scene, isOver: () => boolean): Promise<void> {
+  const { context, devices, witness } = scene
+  const isFull = () =>
+    witness?.limits !== undefined && devices.some(({ db }) => db?.cluster.status().witness === 'full')
+  const wait = async () => void (await context.until(isOver, Number.POSITIVE_INFINITY))
+  while (!isOver()) {
+    if (!isFull()) await context.sleep(100)
+    else await Promise.all(devices.map(device => disturb({ ...scene, device }, 'import on a full witness', wait)))
+  }
+}
+
 /** Resolves with the data that the room must have, if the call has said that. */
 async function importWithMishap(
   scene: Scene,
@@ -132,6 +144,8 @@ export const importEvents = {
       if (prepared === undefined) return undefined
       for (const device of context.hasPeers ? devices : [])
         excuseWithoutQuorum({ ...scene, device }, () => isOver).catch(context.crash)
+      if (planHas(scene, ['witness-room-full', 'witness-full']))
+        excuseFullWitness(scene, () => isOver).catch(context.crash)
       return { loss: prepared.loss, due: await importWithMishap(scene, prepared.db, prepared.file()) }
     })
     if (imported === undefined) return

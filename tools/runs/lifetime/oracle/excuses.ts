@@ -230,6 +230,11 @@ export const excuses = {
     sentence:
       'While a large import exchanges the rows, calls wait, and may fail with `TIMEOUT`. A peer that goes offline just then can read nothing until it is back.',
   },
+  'import on a full witness': {
+    codes: [],
+    events: ['large-import'],
+    sentence: 'If a witness fills up during that exchange, no device can read until the witness has space again.',
+  },
   'fenced backup': {
     codes: ['LOCKED'],
     events: ['directory-put-back', 'second-host'],
