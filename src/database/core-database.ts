@@ -52,6 +52,8 @@ export interface DatabaseDrafts extends Live<readonly Draft[]> {
   readonly mutate: Database['mutate']
   readonly draft: Database['draft']
   draftOf(document: unknown): Draft | undefined
+  /** As `WaitingDrafts.wouldFreeSpace`. */
+  wouldFreeSpace(): Promise<boolean>
   /** Returns the layers of this database, which then also show drafts. */
   below(layers: LayersAbove): LayersAbove
   /**
@@ -118,7 +120,8 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     this.timers = new TimersFacade(core, () => this.assertOpen())
     this.onClosed = onClosed
     core.calls?.declare(layers.collections?.fields)
-    this.merges = core.isPeer || core.merging !== undefined ? new Merges(this, core, layers) : undefined
+    this.merges =
+      core.isPeer || core.merging !== undefined ? new Merges(this, core, layers, () => this.ownDrafts) : undefined
     this.facade = new ClusterFacade(core, () => this.assertOpen(), this.merges, layers.addressOf)
   }
 

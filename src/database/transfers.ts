@@ -29,6 +29,8 @@ export interface Adding {
   /** Of the file. */
   readonly id: string
   readonly declared: readonly DeclaredCollection[]
+  /** What does not fit the room becomes a conflict (STAGE9). */
+  readonly givesWay: boolean
 }
 
 /** Each part is loaded when it is first used. */

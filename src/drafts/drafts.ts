@@ -162,6 +162,10 @@ export class Drafts extends Handle implements Live<readonly Draft[]> {
     return call === undefined || call.isDecided ? undefined : call.shown
   }
 
+  wouldFreeSpace(): Promise<boolean> {
+    return this.driver.holdsUpDeletion()
+  }
+
   close(last?: SenderOptions['db']): Promise<void> {
     return this.driver.close(last)
   }

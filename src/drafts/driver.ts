@@ -436,9 +436,9 @@ export class DraftDriver implements SentDrafts {
     return true
   }
 
-  async holdsUpDeletion({ id }: StoredDraft): Promise<boolean> {
+  async holdsUpDeletion(draft?: StoredDraft): Promise<boolean> {
     await this.untilSettled()
-    return holdsUpDeletion(id, this.options.core, this.previewHost)
+    return holdsUpDeletion(draft?.id, this.options.core, this.previewHost)
   }
 
   async untilSettled(): Promise<void> {

@@ -69,6 +69,27 @@ async function hosted(dir: string, access: 'member' | 'guest') {
   }
 }
 
+it('STAGE9: a merge into a full hosted room gives way to a deletion', async () => {
+  const folder = temporaryFolder()
+  toClose.push(folder.remove)
+  const options = { name: 'app', storage: { dir: folder.in('app') }, collections, offline: true }
+  const documents = [note('a'), note('b'), note('c'), note('small', 0)]
+  const alone = await open(options)
+  await alone.collections.notes.insertMany(documents)
+  await alone.close()
+  const db = await open({
+    ...options,
+    cluster: { ...(await hosted(folder.in('host'), 'member')), onConflict: 'merge' },
+  })
+  toClose.push(() => db.close())
+  expect(db.cluster.status().merge).toBe('adding')
+  await Promise.all([db.draft.notes.delete('a').committed, db.draft.notes.update('small', { title: '' }).committed])
+  const conflicts = []
+  for await (const { code, value } of db.cluster.conflicts()) conflicts.push([code, value])
+  expect(conflicts).toEqual(documents.slice(1, 3).map(value => ['QUOTA', value]))
+  expect(await db.collections.notes.find()).toEqual([{ ...documents[3], title: '' }])
+})
+
 describe.each(['witness', 'member', 'guest'] as const)('%s', kind => {
   it('K31: a write by query does not wait for a draft that does not fit', async () => {
     const db = await fullRoom(kind)

@@ -9,6 +9,7 @@
 import { roughOps } from '../../raft-group/additions/addition.ts'
 import { isPartKey, partRowOf } from '../../raft-group/part-rows.ts'
 import type { WritesCommand } from '../../raft-group/state-machine/command.ts'
+import { isInRanges, systemRows } from '../../raft-group/system-rows.ts'
 import { type Answer, entryOverheadBytes, type LogSummary, reserveOf } from '../../witness/wire.ts'
 
 export interface Usage extends Pick<Answer<'state'>, 'allowedBytes' | 'reserveBytes'> {
@@ -28,6 +29,9 @@ const unappliedBytesMax = 24 * 1024 * 1024
 const termsDue = 1024
 /** A delete of a document also writes totals, and the watermark of its draft. */
 const bytesBesideDeletes = 512
+
+/** The rows that no merge can leave out (STAGE9). A device has few of them. */
+const watermarkRows = [systemRows.draftWatermarks, systemRows.mergeWatermarks, systemRows.blockedGuests]
 
 const usedBy = ({ log }: Usage): number => log.snapshotBytes + log.entryBytes
 
@@ -70,7 +74,7 @@ export function isSnapshotDue(usage: Usage, isApplied: boolean): boolean {
 
 export interface Cost {
   readonly bytes: number
-  /** `mixed`: the command deletes and writes a little, or makes the data smaller. */
+  /** `mixed`: it deletes and writes a little, makes the data smaller, or has only watermarks. */
   readonly kind: 'delete' | 'mixed' | 'put'
 }
 
@@ -81,7 +85,8 @@ export function costOf({ writes }: WritesCommand): Cost {
     const ops = roughOps(write)
     const sizes = { put: 0, delete: 0 }
     for (const op of ops) sizes[op.type] += op.key.length + (op.type === 'put' ? op.value.length + 12 : 4)
-    if (sizes.put > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)) kind = 'put'
+    const isLarge = sizes.put > (sizes.delete && bytesBesideDeletes + 4 * sizes.delete)
+    if (isLarge && !ops.every(({ key }) => isInRanges(key, watermarkRows))) kind = 'put'
     else if (kind === 'delete' && write.ops.some(({ type }) => type === 'put')) kind = 'mixed'
     // The uploaded parts of this write were counted already.
     const parts = ops.filter(({ type, key }) => type === 'delete' && isPartKey(key))

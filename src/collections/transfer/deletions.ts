@@ -16,7 +16,7 @@ import { userKeys } from '../../raft-group/system-rows.ts'
 import type { StoredCollection } from '../format/catalog.ts'
 import { prefixBytes, rowsOf } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { type ForkedMerge, inRoom } from './forked-merge.ts'
+import { type ForkedMerge, inRoom, writeNotes } from './forked-merge.ts'
 import { documentsOf } from './items.ts'
 import { Reordering } from './reordering.ts'
 import { catalogIn, noteBranch, roomRows } from './three-way.ts'
@@ -44,7 +44,7 @@ export async function repeatDeletions(merge: ForkedMerge, report?: Report): Prom
 
 /** Records the branch as merged first, so an older device cannot restore deleted rows (FORK9). */
 export async function finishBranch(merge: ForkedMerge, report: Report): Promise<void> {
-  await inRoom(merge, part => noteBranch(part, merge.fork, 'added'))
+  await writeNotes(merge, part => noteBranch(part, merge.fork, 'added'))
   await repeatDeletions(merge, report)
 }
 

@@ -5,6 +5,7 @@ import { outsideScope } from '../../base/async-context.ts'
 import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { partsOf } from '../../core-ports/encoding/key.ts'
+import { isFullRoom } from '../../core-ports/full-room.ts'
 import type { MergeBatch } from '../../core-ports/merge-batch.ts'
 import type { Divergence } from '../../core-ports/merge-branch.ts'
 import { refusalRow } from '../../core-ports/merge-notes.ts'
@@ -23,6 +24,8 @@ export interface ForkedMerge {
   readonly db: Database
   readonly core: Pick<Backend, 'clock' | 'timeline'>
   readonly declared: readonly DeclaredCollection[]
+  /** As `Adding.givesWay`. */
+  readonly givesWay: boolean
   readonly fork: Divergence
   /** The room's timeline before `fork` was computed. */
   readonly timeline: string | undefined
@@ -63,6 +66,10 @@ export async function inRoom<T>(merge: ForkedMerge, work: (part: Part) => Promis
   }
 }
 
+/** Commits notes for later merges. A merge that gives way omits those that do not fit (STAGE9). */
+export const writeNotes = (merge: ForkedMerge, work: (part: Part) => Promise<unknown>): Promise<unknown> =>
+  inRoom(merge, work).catch(error => (merge.givesWay && isFullRoom(error) ? undefined : Promise.reject(error)))
+
 /**
  * Call it before the items become conflicts. The room may take them from another device, for
  * example from that of their owner.
@@ -70,7 +77,7 @@ export async function inRoom<T>(merge: ForkedMerge, work: (part: Part) => Promis
 export async function noteRefusals(merge: ForkedMerge, { collection, items }: MergeBatch): Promise<void> {
   if (!merge.fork.hasNotes || items.length === 0) return
   const name = collectionName(collection)
-  await inRoom(merge, async part => {
+  await writeNotes(merge, async part => {
     const keys = items.map(({ key }) => refusalRow(name, key))
     const noted = rawRows(await part.entriesOf(keys, readDefaults, undefined))
     for (const key of keys.filter((_, n) => !noted[n])) part.change({ type: 'put', key, value: new Uint8Array() })

@@ -23,6 +23,7 @@ import { timerRows } from '../../core-ports/timer-rows.ts'
 import type { DeclaredCollection } from '../../database/collection-layer.ts'
 import { addTimerRow } from '../../database/merge/timers.ts'
 import type { TransactionPart } from '../../database/transaction/space-part.ts'
+import type { Adding } from '../../database/transfers.ts'
 import { indexKeyOf, type StoredCollection, uniqueIn } from '../format/catalog.ts'
 import { CatalogMemory, outdatedIn } from '../format/known-catalog.ts'
 import type { Fields } from '../format/layout.ts'
@@ -86,7 +87,7 @@ export const isRefusal = (error: unknown): error is HarmonyError =>
 export async function addItems(
   part: Part,
   batch: MergeBatch,
-  declared: readonly DeclaredCollection[],
+  { declared, givesWay }: Pick<Adding, 'declared' | 'givesWay'>,
   fork: Divergence | undefined,
 ): Promise<readonly Outcome[]> {
   const { items } = batch
@@ -94,7 +95,7 @@ export async function addItems(
   const isThreeWay = fork !== undefined && (name !== '' || items.every(({ key }) => isUsers(key)))
   const decisions = isThreeWay ? await decide(part, fork, name, items) : []
   const outcomes = await (name === ''
-    ? addEntries(part, batch, decisions)
+    ? addEntries(part, batch, decisions, givesWay)
     : addDocuments(part, batch, declared, decisions))
   if (isThreeWay) for (const [n, item] of items.entries()) if (outcomes[n]!.isAdded) noteOrigin(part, fork, name, item)
   return outcomes
@@ -104,10 +105,13 @@ async function addEntries(
   part: Part,
   { items }: MergeBatch,
   decisions: readonly Decision[],
+  givesWay: boolean,
 ): Promise<readonly Outcome[]> {
   // The items of a batch are from one range.
   if (items.some(({ key }) => isInRange(key, timerRows)))
-    return Promise.all(items.map(async item => ({ index: item.index, isAdded: await addTimerRow(part, item) })))
+    return Promise.all(
+      items.map(async item => ({ index: item.index, isAdded: await addTimerRow(part, item, givesWay) })),
+    )
   const keys = items.map(({ key }) => key)
   const entry = new EntryReader(await part.entriesOf(keys, readDefaults, undefined))
   return items.map(({ index, key, value }, n): Outcome => {

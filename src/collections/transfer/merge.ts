@@ -5,8 +5,10 @@
 
 import type { MergeConflict } from '../../api/types.ts'
 import { outsideScope } from '../../base/async-context.ts'
+import { isUsers } from '../../core-ports/backup-rows.ts'
 import { partsOf } from '../../core-ports/encoding/key.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
+import { isFullRoom } from '../../core-ports/full-room.ts'
 import {
   deletionMark,
   type Item,
@@ -78,10 +80,10 @@ async function addIn(
   watermark: Watermark,
   merge: ForkedMerge | undefined,
 ): Promise<void> {
-  const { db, core, id, declared } = adding
+  const { db, core, id } = adding
   const part = batch.space.length === 0 ? home : (home.in(db.space(partsOf(batch.space))) as Part)
   await takeState(part)
-  const outcomes = await addItems(part, batch, declared, merge?.fork)
+  const outcomes = await addItems(part, batch, adding, merge?.fork)
   const addedAt = outcomes.some(({ isAdded }) => isAdded) ? batch.at : watermark.addedAt
   const rejectedItems = outcomes.flatMap(({ index, error }): RejectedItem | [] => {
     if (error === undefined) return []
@@ -101,13 +103,20 @@ async function addIn(
     value: encodeWatermark({ ...watermark, next: batch.next, addedAt }),
   })
   if (merge !== undefined) assertSameRoom(merge)
-  await home.commit().catch(error => setBack(rejectedBy(error, batch, outcomes, watermark.addedAt)))
+  await home.commit().catch(error => setBack(rejectedBy(error, batch, outcomes, watermark.addedAt, adding.givesWay)))
 }
 
 /** Sets back half the items after a refused commit, as when the room cannot take another space. */
-function rejectedBy(error: unknown, batch: PlacedBatch, outcomes: readonly Outcome[], addedAt: number): RejectedItem[] {
+function rejectedBy(
+  error: unknown,
+  batch: PlacedBatch,
+  outcomes: readonly Outcome[],
+  addedAt: number,
+  givesWay: boolean,
+): RejectedItem[] {
   const added = outcomes.filter(({ isAdded }) => isAdded)
-  if (!isRefusal(error) || added.length === 0) throw error
+  const isRefused = isRefusal(error) || (isFullRoom(error) && givesWay && isOfApp(batch))
+  if (!isRefused || added.length === 0) throw error
   // The first space waits for members of unknown version, such as a former id of this device.
   if (error.code === 'VERSION_MISMATCH' && batch.space.length > 0) throw error
   // A later document may bring the stock that this one takes.
@@ -115,6 +124,10 @@ function rejectedBy(error: unknown, batch: PlacedBatch, outcomes: readonly Outco
   const refusal = added.length === 1 && !mayPass ? { code: error.code, message: error.message } : undefined
   return added.slice(added.length >> 1).map(({ index }) => ({ index, refusal }))
 }
+
+/** Watermarks and receipts never become conflicts: the app could not write them again. */
+const isOfApp = ({ collection, items }: MergeBatch): boolean =>
+  collection.length > 0 || items.every(({ key }) => isUsers(key) || timerIdOf(key) !== undefined)
 
 /** @param item An item with a refusal. */
 export function conflictOf(core: MergeConflicts, batch: MergeBatch, { key, value, refusal }: Item): MergeConflict {

@@ -5,6 +5,8 @@ import type { DeclaredCollection } from '../collection-layer.ts'
 export interface MergeWork {
   readonly db: Database
   readonly declared: readonly DeclaredCollection[]
+  /** As `Adding.givesWay`. */
+  readonly givesWay: boolean
   readonly onProgress: () => void
   readonly onEvent: ((event: DatabaseEvent) => void) | undefined
 }

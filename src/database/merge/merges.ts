@@ -9,7 +9,9 @@ import { assert } from '../../base/assert.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
+import { isFullRoom } from '../../core-ports/full-room.ts'
 import { readOptions } from '../../core-ports/options.ts'
+import { endsWithin } from '../../core-ports/pause.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Backend, Data, HostedMerging, MergeConflicts, Merging, StatusSnapshot } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
@@ -23,8 +25,18 @@ const retryPolicy = { minMs: 200, maxMs: 30_000 }
 const patienceMs = 60_000
 /** The same for `open`, which does not fail. */
 const openPatienceMs = 5_000
+/** How long the drafts may take to tell whether they free space. They may wait for the merge. */
+const askMs = 10_000
 /** What a join returns at most. */
 const returnedMax = { conflicts: 1000, bytes: 16 * 1024 * 1024 } as const
+
+/** The drafts that wait for a merge to end. */
+export interface WaitingDrafts {
+  /** Calls the listener at once, and after each change of the drafts. */
+  subscribe(listener: () => void): Cancel
+  /** @throws The errors of the core. */
+  wouldFreeSpace(): Promise<boolean>
+}
 
 export class Merges {
   private readonly db: Database
@@ -32,14 +44,18 @@ export class Merges {
   /** Has the data that wait, and the conflicts. */
   private readonly staging: Omit<HostedMerging, 'addOwn'>
   private readonly layers: LayersAbove
+  private readonly drafts: () => WaitingDrafts | undefined
   private readonly stop: () => void
   private running: Promise<void> | undefined
   private state: 'idle' | 'goingOn' | 'closed' = 'idle'
   private cancelPause: Cancel | undefined
   private progressMs = 0
+  /** How the last run has met a full room (STAGE9). */
+  private inFullRoom: 'waits' | 'givesWay' | undefined
 
-  constructor(db: Database, core: Backend, layers: LayersAbove) {
+  constructor(db: Database, core: Backend, layers: LayersAbove, drafts: () => WaitingDrafts | undefined) {
     this.db = db
+    this.drafts = drafts
     this.core = core
     this.staging = core.merging ?? asPeer<Merging & MergeConflicts>(core, 'merge data')
     this.layers = layers
@@ -154,12 +170,53 @@ export class Merges {
       })
       if (this.progressMs !== before) backoff.reset()
       if (!this.isDue(core.statusSnapshot())) break
-      await new Promise<void>(resolve => {
-        this.cancelPause = core.clock.after(backoff.nextMs(), resolve)
-      })
+      await this.pause(backoff.nextMs())
     }
     assert(this.state !== 'idle', 'one loop at a time continues a merge')
     this.state = this.state === 'closed' ? 'closed' : 'idle'
+  }
+
+  /** A draft that frees space ends the pause of a merge that waits for space. */
+  private pause(ms: number): Promise<void> {
+    const drafts = this.inFullRoom === 'waits' ? this.drafts() : undefined
+    return new Promise(resolve => {
+      const stops = [this.core.clock.after(ms, () => end())]
+      const cancel = (): void => {
+        for (const stop of stops.splice(0)) stop()
+      }
+      const end = (): void => {
+        cancel()
+        resolve()
+      }
+      this.cancelPause = cancel
+      if (drafts === undefined) return
+      // One look at a time, and one more for all drafts that were made during it.
+      let looking = Promise.resolve()
+      let isQueued = false
+      const look = async (): Promise<void> => {
+        isQueued = false
+        if (stops.length > 0 && (await this.holdsUpDeletion())) end()
+      }
+      const onChange = (): void => {
+        if (!isQueued) looking = looking.then(look)
+        isQueued = true
+      }
+      stops.push(drafts.subscribe(onChange))
+    })
+  }
+
+  /** In doubt, the merge waits. It asks again after its next attempt. */
+  private async holdsUpDeletion(): Promise<boolean> {
+    let isHeldUp = false
+    const asking = async (): Promise<void> => {
+      isHeldUp = (await this.drafts()?.wouldFreeSpace()) === true
+    }
+    await endsWithin(
+      this.core.clock,
+      askMs,
+      asking().catch(() => {}),
+    )
+    return isHeldUp
   }
 
   private isDue({ cluster: { merge, health } }: StatusSnapshot): boolean {
@@ -173,20 +230,35 @@ export class Merges {
     const onProgress = (): void => {
       this.progressMs = timeoutClock(core.clock).now()
     }
-    const adding = async (): Promise<void> => {
+    const adding = async (givesWay: boolean): Promise<void> => {
       for (let id = (await this.staging.merge())?.id; id !== undefined; id = (await this.staging.merge())?.id) {
         if (core.merging !== undefined)
-          await core.merging.addOwn({ db, declared, onProgress, onEvent: layers.merges?.onEvent } satisfies MergeWork)
+          await core.merging.addOwn({
+            db,
+            declared,
+            givesWay,
+            onProgress,
+            onEvent: layers.merges?.onEvent,
+          } satisfies MergeWork)
         else {
           const { addBatch } = await layers.transfers.loadMerge()
-          await addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared })
+          await addBatch({ db, core: asPeer<Data & Merging>(core, 'merge data'), id, declared, givesWay })
         }
         onProgress()
       }
     }
-    this.running ??= adding().finally(() => {
-      this.running = undefined
-    })
+    const giveWay = async (error: unknown): Promise<void> => {
+      if (!isFullRoom(error)) throw error
+      this.inFullRoom = (await this.holdsUpDeletion()) ? 'givesWay' : 'waits'
+      if (this.inFullRoom === 'waits') throw error
+      await adding(true)
+    }
+    if (this.running === undefined) this.inFullRoom = undefined
+    this.running ??= adding(false)
+      .catch(giveWay)
+      .finally(() => {
+        this.running = undefined
+      })
     return this.running
   }
 }

@@ -23,9 +23,12 @@ type Row = Pick<Item, 'key' | 'value' | 'written'>
 
 const doubt = 'this timer was merged from a lost history, and may have run already; retry it or delete it'
 
-/** Returns whether the room has changed. */
-export const addTimerRow = (part: Part, row: Row): Promise<boolean> =>
-  isInRange(row.key, receiptRows) ? addReceipt(part, row) : addTimer(part, row)
+/**
+ * Returns whether the room has changed.
+ * @param givesWay The room is full (STAGE9), so it takes a receipt only in place of its timer.
+ */
+export const addTimerRow = (part: Part, row: Row, givesWay = false): Promise<boolean> =>
+  isInRange(row.key, receiptRows) ? addReceipt(part, row, givesWay) : addTimer(part, row)
 
 async function addTimer(part: Part, { key, value, written }: Row): Promise<boolean> {
   const timer = decodeTimer(value)
@@ -44,11 +47,12 @@ async function addTimer(part: Part, { key, value, written }: Row): Promise<boole
   return true
 }
 
-async function addReceipt(part: Part, { key, value }: Row): Promise<boolean> {
+async function addReceipt(part: Part, { key, value }: Row, givesWay: boolean): Promise<boolean> {
   const receipt = unwrap(decodeValue(value)) as Receipt
   const row = timerRow(receipt.id ?? receipt.key)
   const [present, timer] = await valuesOf<[Receipt, TimerRow]>(part, [key, row])
   const isWaiting = timer?.key === receipt.key
+  if (givesWay && !isWaiting) return false
   const isNewer = present === undefined || present.atMs < receipt.atMs
   if (isWaiting) part.change({ type: 'delete', key: row })
   if (isNewer) part.change({ type: 'put', key, value })

@@ -1,4 +1,4 @@
-/** Finds the waiting drafts that would free space in a full room (D27). */
+/** Finds the waiting drafts that would free space in a full room (D27, STAGE9). */
 import { isHarmonyError } from '../../base/errors.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
@@ -11,8 +11,12 @@ const local = readOptions({ consistency: 'local' })
 /** Shortening a text is no reason to refuse a draft. Removing a photo is. */
 const freedBytesMin = 1024
 
-/** Whether a draft behind this one frees space. @throws The errors of the core. */
-export async function holdsUpDeletion(id: string, core: Backend, host: PreviewHost): Promise<boolean> {
+/**
+ * Whether a draft behind this one frees space.
+ * @param id Undefined for a merge, behind which all drafts wait.
+ * @throws The errors of the core.
+ */
+export async function holdsUpDeletion(id: string | undefined, core: Backend, host: PreviewHost): Promise<boolean> {
   const calls = host.state.undecided.all
   const later = calls.slice(calls.findIndex(call => call.id === id) + 1)
   const ids = new Set(later.map(call => call.id))

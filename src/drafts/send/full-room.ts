@@ -2,13 +2,8 @@
  * D27  No draft overtakes another. So a draft that a full room does not take is refused if a later
  *      one frees space. Otherwise it waits.
  */
-import { detailsOf } from '../../base/error-details.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { HarmonyError } from '../../base/errors.ts'
 import type { Refusal } from '../life/state.ts'
-
-/** Excludes a full disk, where deletions fail too. */
-export const isFullRoom = (error: unknown): boolean =>
-  isHarmonyError(error, 'QUOTA') && !error.maybeCommitted && detailsOf(error).limit === 'bytes'
 
 export function gaveWay(): Refusal {
   const reason = 'the room is full, and later drafts that free space were waiting for this one; repeat it'

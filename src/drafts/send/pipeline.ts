@@ -13,6 +13,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { isFullRoom } from '../../core-ports/full-room.ts'
 import type { AuthorCheck } from '../../database/transaction/defaults.ts'
 import { hasBase } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
@@ -23,7 +24,7 @@ import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
-import { gaveWay, isFullRoom } from './full-room.ts'
+import { gaveWay } from './full-room.ts'
 
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {

@@ -1,10 +1,10 @@
 /** Gives a write by query its place between the earlier drafts and the later ones (K31). */
 
+import { isFullRoom } from '../../core-ports/full-room.ts'
 import type { AmongDrafts } from '../../database/collection-layer.ts'
 import type { Call } from '../life/call.ts'
 import { mayTouch } from '../life/machine.ts'
 import type { Machine, QueryWrite } from '../life/state.ts'
-import { isFullRoom } from './full-room.ts'
 
 export class QueryOrder {
   private readonly life: Machine<Call>

@@ -19,6 +19,9 @@
  * STAGE8  A peer that follows a recovery with all its commits stages no items, only that state.
  *       It shows it until it is a member again, also after a restart. If it ends up in another
  *       cluster, the rows of that state become the items.
+ * STAGE9  A merge waits in a full room, and drafts wait for the merge. So it gives way to a draft
+ *       that frees space: it halves its batches, and a single item that does not fit becomes a
+ *       conflict. Watermarks never do. They take the reserve of a witness.
  *
  * `room/machine.ts` decides whether the file waits, is added, or is deleted.
  */

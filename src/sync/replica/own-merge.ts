@@ -24,6 +24,7 @@ import { isUsers } from '../../core-ports/backup-rows.ts'
 import { encodeKey } from '../../core-ports/encoding/key.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
+import { isFullRoom } from '../../core-ports/full-room.ts'
 import { type Item, type MergeBatch, type Refusal, writeMergeBatch } from '../../core-ports/merge-batch.ts'
 import { forkPoint, historyUpTo } from '../../core-ports/merge-branch.ts'
 import { readDefaults, timeoutMsDefault } from '../../core-ports/options.ts'
@@ -255,7 +256,7 @@ class Pass {
         verdicts = await this.send({ ...batch, items: order.items }, sent)
       } catch (error) {
         if (limitOf(error) === 'writesPerSecond') await pause(core.clock, limitedMs)
-        else if (!isAboutItems(this.host, error)) throw error
+        else if (!isAboutItems(this.host, error) && !(isFullRoom(error) && this.host.givesWay)) throw error
         else if (items.length === 1) verdicts = [[items[0]!, error]]
         else if (!order.advance(sent, error)) {
           await this.add({ ...batch, items: items.slice(0, items.length >> 1) })
@@ -276,14 +277,14 @@ class Pass {
 
   /** @param sent Receives the items that the write has. */
   private async send(batch: MergeBatch, sent: Item[]): Promise<readonly Verdict[]> {
-    const { db, local, declared } = this.host
+    const { db, local } = this.host
     const version = this.versionOf(this.states[0]!)
     // The version of a write of the store: no other attempt has it, in any tab.
     const ticket = await local.write({ ops: [{ type: 'delete', key: sendingRow }], ...unconditional })
     const idempotencyKey = `merge ${local.statusSnapshot().cluster.self} ${ticket.version}`
     const tx = await outsideScope(() => db.begin({ timeoutMs, idempotencyKey }))
     try {
-      const outcomes = await addItems(tx as unknown as Part, batch, declared, this.merge?.fork)
+      const outcomes = await addItems(tx as unknown as Part, batch, this.host, this.merge?.fork)
       if (this.merge !== undefined) assertSameRoom(this.merge)
       sent.push(...batch.items.filter((_, at) => outcomes[at]!.isAdded))
       const keys = sent.map(item => this.keyOf(batch, item))
