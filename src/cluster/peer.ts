@@ -474,6 +474,13 @@ export class Peer {
     this.administration.depart(kind ?? (this.options.policy?.keepsVoterCount === true ? 'hand-over' : usual), done)
   }
 
+  /** INVITE7. Requests that have waited for a room must not run alone once its join has failed. */
+  failHeldRequests(): void {
+    const why = 'the join has ended before this peer had the data of its room; join again, and then retry'
+    const failed = (sent: boolean) => new HarmonyError('NO_QUORUM', why, { maybeCommitted: sent })
+    for (const { clients } of this.groups) clients.failAll(failed)
+  }
+
   failRequests(): void {
     const why = 'this peer left the cluster before the answer came'
     const failed = (sent: boolean) => new HarmonyError('NOT_MEMBER', why, { maybeCommitted: sent })

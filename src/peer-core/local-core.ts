@@ -688,7 +688,9 @@ export class LocalCore extends LocalSpace implements Core {
     this.room.onChange()
     this.compress.onChange()
     this.staging.refresh()
-    this.statusFeed.onChange()
+    // Listeners must hear of the health `ok` before the join resolves, which follows at once.
+    if (this.room.isExpecting && this.statusFeed.hasNewHolding) this.statusFeed.pushNow()
+    else this.statusFeed.onChange()
   }
 
   private shown<S extends PeerSummary>(summary: S): S {

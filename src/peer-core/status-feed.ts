@@ -76,6 +76,7 @@ export class StatusFeed {
   private latest: StatusSnapshot
   /** As of the last events. */
   private standing: Standing
+  private holding: Holding | undefined
   /** Cancels the push that is due. Undefined: nothing has changed since `latest`. */
   private due: Cancel | undefined
   private pushedMs = Number.NEGATIVE_INFINITY
@@ -122,6 +123,10 @@ export class StatusFeed {
     else this.due = clock.after(restMs, () => this.pushNow())
   }
 
+  get hasNewHolding(): boolean {
+    return this.source.holding() !== this.holding
+  }
+
   /** Drops the push that is due, because the core is closing. */
   cancel(): void {
     this.due?.()
@@ -135,6 +140,7 @@ export class StatusFeed {
     const summary = this.source.peerSummary()
     const before = this.standing
     this.standing = standingOf(summary)
+    this.holding = this.source.holding()
     this.latest = this.makeStatusSnapshot()
     for (const event of differences(before, this.standing, summary.raft.term)) this.source.events.emit(event)
     this.source.onPush()

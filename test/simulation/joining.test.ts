@@ -73,7 +73,6 @@ describe.each([true, false])('with a witness: %s', witness => {
     phone.db.cluster.subscribe(({ health }) => health === 'ok' && keys.add(phone.db.status().storage.keys))
     await run(phone.db.cluster.join(link))
     expect(phone.db.cluster.status().health).toBe('ok')
-    await cluster.advance(100)
     expect([...keys]).toEqual([laptop.db.status().storage.keys])
   })
 })
@@ -102,6 +101,19 @@ test.each([true, 'auto'] as const)('an empty founder with bootstrap %s writes an
   const { run, link, phone } = await world('founder')
   const joining = phone.db.cluster.join({ room: 'new', secret: decodeLink(link).secret, signaling: via, bootstrap })
   expect(await run(Promise.all([exported(phone), ticket(phone), joining]))).toEqual(['', 1, undefined])
+})
+
+test.each([
+  ['its time is over', { timeoutMs: 1000 }, 'TIMEOUT'],
+  ['its secret is wrong', { secret: 'another secret' }, 'UNAUTHORIZED'],
+])('INVITE7 calls fail with their join if %s, and later ones run alone', async (_, options, code) => {
+  const { cluster, run, link, phone } = await world('given up', { witness: false })
+  if (code === 'TIMEOUT') cluster.isolate('phone')
+  const { room, secret } = decodeLink(link)
+  const joining = phone.db.cluster.join({ room, secret, signaling: via, bootstrap: false, ...options })
+  const after = joining.catch(async error => [codeOf(error), await exported(phone), await ticket(phone)])
+  const calls = [ticket(phone), phone.db.put('own', 'mine').catch(codeOf), after]
+  expect(await run(Promise.all(calls))).toEqual(['NO_QUORUM', 'NO_QUORUM', [code, '', 1]])
 })
 
 test('WHOLE5 an export that waits fails with its join, and ends with its signal', async () => {

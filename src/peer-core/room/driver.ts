@@ -96,6 +96,10 @@ export class Room {
     return this.view.stay ?? this.expected[0]
   }
 
+  get isExpecting(): boolean {
+    return this.expected.length > 0
+  }
+
   /** INVITE7 */
   get holdsRequests(): boolean {
     const join = this.currentJoin
@@ -111,12 +115,15 @@ export class Room {
   /** Counts a join as the current one while the peer has no stay. Returns what ends that. */
   expect(join: CoreJoin): () => void {
     const own = { ...join }
-    const set = (expected: readonly CoreJoin[]): void => {
-      this.expected = expected
+    this.expected = [...this.expected, own]
+    this.host.onChange()
+    return () => {
+      const { peer } = this.host.life
+      const wasHeld = this.holdsRequests && peer.holdsRequests
+      this.expected = this.expected.filter(other => other !== own)
+      if (wasHeld && this.currentJoin === undefined) peer.failHeldRequests()
       this.host.onChange()
     }
-    set([...this.expected, own])
-    return () => set(this.expected.filter(other => other !== own))
   }
 
   get hasMoved(): boolean {
@@ -165,6 +172,13 @@ export class Room {
 
   /** @param cancelled The room of a join whose caller has given up. */
   async leave(cancelled?: string): Promise<void> {
+    if (cancelled !== undefined) {
+      const isMeant = (join: CoreJoin): boolean => join.room.normalize() === cancelled.normalize()
+      const { peer } = this.host.life
+      if (this.holdsRequests && peer.holdsRequests && isMeant(this.currentJoin!)) peer.failHeldRequests()
+      // The caller does not wait for the end of its join, and may use the database at once.
+      this.expected = this.expected.filter(join => !isMeant(join))
+    }
     await this.call(id => (cancelled === undefined ? { type: 'leave', id } : { type: 'cancel', id, room: cancelled }))
   }
 
