@@ -2,7 +2,7 @@
 
 import type { ClusterStatus, DatabaseEvent, Member } from '../api/types.ts'
 import type { PeerId } from '../base/ids.ts'
-import { leaderOf, type PeerStatus, type PeerSummary } from '../cluster/peer-types.ts'
+import { leaderOf, membershipOf, type PeerStatus, type PeerSummary } from '../cluster/peer-types.ts'
 import type { Holding } from '../core-ports/holding.ts'
 import type { Platform } from '../platform.ts'
 import { electionOf } from '../raft/drawn-terms.ts'
@@ -15,20 +15,27 @@ function roleOf({ id, raft }: PeerSummary): ClusterStatus['role'] {
   return raft.role === 'follower' ? 'follower' : 'candidate'
 }
 
+interface Seeking {
+  readonly holding: Holding
+  /** See `Room.isStranger`. */
+  readonly isStranger: boolean
+  readonly holdsRequests: boolean
+}
+
 /**
  * What the application is told. Raft may have a leader before the device has the room's data, and
  * that may be the device itself. The life machine needs to know that, but to an operator `ok` means
  * that another server can be stopped.
- * @param isAlone The peer commits by itself while it looks for its room.
  */
-export function asShown<S extends PeerSummary>(summary: S, holding: Holding, isAlone: boolean): S {
+export function asShown<S extends PeerSummary>(summary: S, { holding, isStranger, holdsRequests }: Seeking): S {
   const { id, health, raft } = summary
-  const isWorking = health === 'ok' || health === 'solo'
-  const awaitsRoom = holding === 'nothing' || (holding === 'former' && health === 'ok')
-  if (!awaitsRoom) return isAlone && health === 'ok' ? { ...summary, health: 'solo' } : summary
+  const lacksRoom = holding === 'nothing' || (health === 'ok' && (holding === 'former' || isStranger))
+  if (!lacksRoom) return summary
+  const { inConfiguration, hasOtherMembers } = membershipOf(id, raft)
+  const commitsAlone = inConfiguration && !hasOtherMembers && !holdsRequests
   return {
     ...summary,
-    health: !isWorking ? health : isAlone ? 'solo' : 'electing',
+    health: health !== 'ok' && health !== 'solo' ? health : commitsAlone ? 'solo' : 'electing',
     raft: holding === 'nothing' && raft.leader === id ? { ...raft, role: 'follower', leader: undefined } : raft,
   }
 }

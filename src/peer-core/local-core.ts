@@ -696,8 +696,7 @@ export class LocalCore extends LocalSpace implements Core {
   private shown<S extends PeerSummary>(summary: S): S {
     const { room, peer } = this
     if (room.currentJoin === undefined) return summary
-    const isAlone = room.isStranger && !peer.holdsRequests && peer.isAdmitted
-    return asShown(summary, room.holding, isAlone)
+    return asShown(summary, { holding: room.holding, isStranger: room.isStranger, holdsRequests: peer.holdsRequests })
   }
 
   private coreStatus(status: PeerStatus): CoreStatus {

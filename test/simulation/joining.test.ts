@@ -147,6 +147,20 @@ test('WHOLE5 a member that restarts without its witness falls back', async () =>
   expect(await run(exported(laptop, { consistency: 'linearizable' }))).toBe('NO_QUORUM')
 })
 
+test('ROOM14 a merge that may found its room gets its data back, and is not ok meanwhile', async () => {
+  const { cluster, run, link, laptop, phone, until } = await world('set back', { witness: false })
+  await run(phone.db.put('own', 'mine'))
+  const { room, secret } = decodeLink(link)
+  phone.db.cluster.join({ room, secret, signaling: via, onConflict: 'merge' }).catch(ignore)
+  for (let step = 0; step < 10_000 && holdingOf(phone) !== 'former'; step++) await cluster.advance(1)
+  laptop.crash()
+  expect(phone.db.cluster.status().health).not.toBe('ok')
+  expect(await run(exported(phone, { consistency: 'local' }))).toBe('mine')
+  await cluster.advance(15_000)
+  await until(phone, { health: 'solo' })
+  expect([holdingOf(phone), await run(exported(phone))]).toEqual(['own', 'mine'])
+})
+
 test('WHOLE5 a merge that stalls keeps the former data for exports', async () => {
   const { cluster, run, link, phone, until, ready } = await world('stalled', { offline: true })
   await run(phone.db.put('own', 'mine'))
