@@ -78,6 +78,8 @@ export interface GroupHost {
   admits(command: Command, group: Group): boolean
   /** This replica belongs to no room yet: nothing is written or confirmed here. */
   seeks(): boolean
+  /** The app has left the room, so nothing more will arrive. */
+  hasLeft(): boolean
   readonly isSealed: ClientsHost['isSealed']
   /** Writes in any group, for a transaction across spaces. */
   readonly writeIn: ClientsHost['writeIn']
@@ -295,9 +297,11 @@ export class Group {
   /**
    * SHOWN3  A peer that never had data goes on serving local reads while it seeks its room, or
    *       finds no leader there. That may take days, and its live results have drafts to show.
+   *       Any peer that leaves before it has caught up serves what it has, as after a restart.
    */
   private get servesAsNewcomer(): boolean {
-    if (this.id !== 0 || this.hadOtherData) return false
+    if (this.id !== 0) return false
+    if (this.hadOtherData) return this.host.hasLeft()
     return this.host.seeks() || (this.leader === undefined && !this.isElecting)
   }
 

@@ -687,6 +687,7 @@ export class Peer {
       admits: (command, of) =>
         !this.lockout.isSealed && (of !== this.group || this.lockout.admits(command, of.replica!)),
       seeks: () => this.holdsRequests,
+      hasLeft: () => this.health() === 'left',
       isSealed: () => this.lockout.isSealed,
       writeIn: (...write) => this.spaces.writeIn(...write),
       obstacleIn: home => this.spaces.obstacleIn(home),

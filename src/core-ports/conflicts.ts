@@ -29,6 +29,16 @@ export function checkOf(key: Uint8Array, version: string | null, name: Name): Wr
  */
 export const historyOf = (state: string): string => (state.includes('.') ? state.slice(0, 8) : '')
 
+/** As `historyOf`, for the states of this cluster. */
+export const historyIn = (cluster: string): string => cluster.slice(0, 8)
+
+/** Begins the name of a state that a peer shows in place of its store. Its history follows. */
+export const detachedMark = 'former.'
+
+/** As `historyOf`, but a detached state counts for the cluster whose data it has. */
+export const historyShownBy = (state: string): string =>
+  historyOf(state.startsWith(detachedMark) ? state.slice(detachedMark.length) : state)
+
 /** The part of `Data.timeline` that is equal on all peers. */
 export const clusterIn = (timeline = ''): string => timeline.split('/', 1)[0]!
 

@@ -2,7 +2,7 @@
  * The progress of a merge: the row 60 000a | id of its file, in the database itself. It changes in
  * the transaction that adds a batch, so each batch is added once. The row stays afterwards, because
  * a slow tab may still try the first batch. A timer that was merged after a fork leaves `true` in
- * such a row, under the digest of its key.
+ * such a row, under the digest of its key. So does a verdict (`merge-verdicts.ts`).
  */
 
 import { isInRange } from '../base/bytes.ts'

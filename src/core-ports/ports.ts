@@ -311,6 +311,18 @@ export interface StatusSnapshot {
   readonly draftRooms?: DraftRooms
   /** Hosts, and peers up to release 0.6, do not say. */
   readonly holding?: Holding
+  /** Likewise. */
+  readonly draftData?: DraftData
+}
+
+/** D40, D41. Data are given by the id of their cluster. */
+export interface DraftData {
+  /** What local snapshots show. */
+  readonly shown: string
+  /** A join with `discard-local` is under way. */
+  readonly isDiscarding: boolean
+  /** What such joins have dropped, unless the present data have a common past with it. */
+  readonly dropped: readonly string[]
 }
 
 /** D33. A room is given by the hash of its name. */

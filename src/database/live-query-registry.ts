@@ -55,6 +55,8 @@ export interface Frames {
   read(query: LiveQuery, snapshot: CoreSnapshot): Promise<boolean>
   /** The listeners are about to get the last frame. */
   onShow(): void
+  /** The page has no results any more. */
+  onIdle(): void
   /** Announces a write that waits for the screen, with its serial number. */
   onWrite(write: number, version: number): void
   /** The feed has all changes of the writes up to this one. */

@@ -22,7 +22,7 @@ import type { Cancel, Random } from '../platform.ts'
 import { parseVersion } from '../raft-group/versioned.ts'
 import { decodeArgument, encodeArgument } from './format/arguments.ts'
 import { builtInMutators, parseBuiltIn } from './format/built-in.ts'
-import { idBytes, withRoom } from './format/draft-id.ts'
+import { draftId, idBytes } from './format/draft-id.ts'
 import { codeOf } from './format/refusal.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { Call, type CallHost } from './life/call.ts'
@@ -47,6 +47,7 @@ import { Bases, needsBase } from './record/bases.ts'
 import { Creators } from './record/creators.ts'
 import { DeviceDocuments } from './record/device-documents.ts'
 import { ShownIds } from './record/shown-ids.ts'
+import { Sights } from './record/sights.ts'
 import { firstEdits } from './screen/first-edits.ts'
 import { Screen } from './screen/screen.ts'
 import type { DraftsElsewhere } from './send/channel.ts'
@@ -98,6 +99,7 @@ export class DraftDriver implements SentDrafts {
   private readonly holdups: Holdups
   private readonly ids: ShownIds
   private readonly bases: Bases
+  private readonly sights: Sights
   private readonly callHost: CallHost
   private readonly previewHost: PreviewHost
   private readonly timers = new Set<Cancel>()
@@ -168,6 +170,7 @@ export class DraftDriver implements SentDrafts {
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(this, core, this.previewHost, () => this.screen?.shown)
+    this.sights = new Sights(core, documents, this.previewHost)
     const shownCreator = (document: string) => this.screen?.creatorOf(document)
     this.creators = new Creators(this, documents, { outbox, bases: this.bases, shownCreator, saveDefaults })
     const confirming = elsewhere?.confirmOwner?.()
@@ -260,7 +263,8 @@ export class DraftDriver implements SentDrafts {
     elsewhere?.assertOwner()
     const args = encodeArgument(argument)
     const madeFor = room === undefined || isOutboxShared ? this.sender.currentRoom : undefined
-    const id = withRoom(hexEncode(randomBytes(random, idBytes)), madeFor)
+    const sight = this.sights.of(this.callHost.targetIn!(mutator, argument), this.screen?.displayedState)
+    const id = draftId(hexEncode(randomBytes(random, idBytes)), sight, madeFor)
     const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()
     this.creators.describe(call, true)
@@ -375,10 +379,11 @@ export class DraftDriver implements SentDrafts {
     const stopping = this.sender.stopUpload(closingMs)
     if (stopping !== undefined) await stopping
     this.sender.stop()
+    this.sights.stop()
     this.dispatch({ type: 'closed' })
     for (const cancel of this.timers) cancel()
     if (this.unread !== undefined) await this.unread
-    await this.creators.checks.settled
+    await Promise.all([this.creators.checks.settled, this.sights.checks.settled])
     if (state.suspects.size > 0) await endsWithin(core.clock, closingMs, this.untilVetoed())
     await this.bases.settled
     await this.saved
@@ -470,6 +475,7 @@ export class DraftDriver implements SentDrafts {
     if (call.isOwn) this.store(call)
     if (call.base === 'reading') this.bases.keep(call)
     if (call.creator === 'likely') this.creators.checks.add(call)
+    this.sights.onListed(call)
     this.showAgain(call)
   }
 

@@ -215,6 +215,7 @@ class Page implements LivePage, FramedPage {
     this.writes.shown(Number.POSITIVE_INFINITY)
     this.unshown.release()
     this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
+    this.host.frames?.onIdle()
     this.isWorking = false
   }
 

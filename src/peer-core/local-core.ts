@@ -237,6 +237,7 @@ export class LocalCore extends LocalSpace implements Core {
       events: this.eventFeed,
       timeline: () => this.timeline(),
       draftRooms: () => this.room.draftRooms,
+      draftData: () => ({ ...this.room.draftData, shown: this.staging.shownCluster }),
       holding: () => this.room.holding,
       peerSummary: () => this.shown(this.peer.summary()),
       peerStatus: () => this.shown(this.peer.status()),
@@ -688,6 +689,7 @@ export class LocalCore extends LocalSpace implements Core {
     this.room.onChange()
     this.compress.onChange()
     this.staging.refresh()
+    if (this.room.isEmptied) for (const space of [this, ...this.spacesByName.values()]) space.endLive()
     // Listeners must hear of the health `ok` before the join resolves, which follows at once.
     if (this.room.isExpecting && this.statusFeed.hasNewHolding) this.statusFeed.pushNow()
     else this.statusFeed.onChange()

@@ -14,7 +14,7 @@ import type { Peer } from '../cluster/peer.ts'
 import type { ReadLevel } from '../cluster/peer-types.ts'
 import type { DataClients } from '../cluster/spaces/space-clients.ts'
 import { importRow, isReplaced } from '../core-ports/backup-rows.ts'
-import { clusterIn, conflict, historyOf } from '../core-ports/conflicts.ts'
+import { clusterIn, conflict, detachedMark, historyIn, historyOf } from '../core-ports/conflicts.ts'
 import { EntryPacker, type PackedEntries } from '../core-ports/entries.ts'
 import { readDefaults } from '../core-ports/options.ts'
 import type {
@@ -154,6 +154,11 @@ export abstract class LocalSpace implements SpaceCore {
     this.snapshots.close()
     this.watches.clear()
     this.readable.forget()
+  }
+
+  /** As `Watches.endLive`. */
+  endLive(): void {
+    this.watches.endLive()
   }
 
   get clock(): Platform['clock'] {
@@ -588,10 +593,12 @@ export abstract class LocalSpace implements SpaceCore {
     by: 'scans' | 'users',
     covers?: Covers,
   ): HeldState | Promise<HeldState> {
-    const former = this.formerFor(options, by === 'scans' ? 'read' : options.exports ? 'export' : 'snapshot')
+    const staged = this.formerFor(options, by === 'scans' ? 'read' : options.exports ? 'export' : 'snapshot')
+    const former = staged ?? (options.isLive === true && by === 'users' ? this.staging.emptied() : undefined)
     if (former !== undefined) {
       if (options.exports === undefined) this.former = former
-      const state = this.snapshots.take(`former.${randomId(this.platform.random)}`, former, former.version, by)
+      const name = `${detachedMark}${historyIn(former.cluster)}.${randomId(this.platform.random)}`
+      const state = this.snapshots.take(name, former, former.version, by)
       state.isDetached = true
       return state
     }

@@ -6,7 +6,7 @@
 import type { ClusterStatus, DatabaseEvent } from '../api/types.ts'
 import type { PeerEvent, PeerStatus, PeerSummary } from '../cluster/peer-types.ts'
 import type { Holding } from '../core-ports/holding.ts'
-import type { CoreStatus, DraftRooms, StatusSnapshot } from '../core-ports/ports.ts'
+import type { CoreStatus, DraftData, DraftRooms, StatusSnapshot } from '../core-ports/ports.ts'
 import type { Cancel, Platform } from '../platform.ts'
 import { clusterStatus, differences, members, type Standing, standingOf } from './cluster-status.ts'
 
@@ -60,6 +60,7 @@ export interface StatusSource {
   timeline(): string
   draftRooms(): DraftRooms
   holding(): Holding
+  draftData(): DraftData
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
   merge(): ClusterStatus['merge']
@@ -98,6 +99,7 @@ export class StatusFeed {
       timeline: this.source.timeline,
       draftRooms: this.source.draftRooms,
       holding: this.source.holding,
+      draftData: this.source.draftData,
     })
   }
 
@@ -163,6 +165,7 @@ export class StatusFeed {
       timeline: source.timeline,
       draftRooms: source.draftRooms,
       holding: source.holding,
+      draftData: source.draftData,
     })
   }
 
@@ -188,6 +191,9 @@ function lazily(
     },
     get holding() {
       return make.holding()
+    },
+    get draftData() {
+      return make.draftData()
     },
     get cluster() {
       made.cluster ??= make.cluster()

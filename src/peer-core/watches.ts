@@ -30,6 +30,8 @@ export interface WatchesHost {
 export class Watches {
   private readonly host: WatchesHost
   private readonly open = new Set<Watching | MergedWatch>()
+  /** Those of live results on the store. */
+  private readonly live = new WeakSet<Watching | MergedWatch>()
 
   constructor(host: WatchesHost) {
     this.host = host
@@ -43,6 +45,11 @@ export class Watches {
   clear(): void {
     for (const watching of this.open.values()) if (watching instanceof FormerWatch) watching.close()
     this.open.clear()
+  }
+
+  /** The store was emptied, and reports that only with its next data. Live results read anew. */
+  endLive(): void {
+    for (const watching of this.open) if (this.live.has(watching) && this.open.delete(watching)) watching.close()
   }
 
   /** Errors: VALIDATION (`since` is not a version), TIMEOUT, NO_QUORUM, CLOSED, TOO_LARGE. */
@@ -79,7 +86,9 @@ export class Watches {
       return this.cursorOver(watching, since)
     }
     const { watching, version } = await startIn(this.host.clients(), { ranges, since }, timeoutMs)
-    return this.cursorOver(forCaller(watching), version)
+    const own = forCaller(watching)
+    if (isLive) this.live.add(own)
+    return this.cursorOver(own, version)
   }
 
   private async startMerged(

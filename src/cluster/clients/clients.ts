@@ -300,6 +300,11 @@ export class Clients {
     })
   }
 
+  /** Whether `local` reads wait for other peers. */
+  get awaitsCatchUp(): boolean {
+    return this.host.localFrom() === undefined
+  }
+
   /** Whether this replica can answer `local` reads at once. */
   get localReady(): boolean {
     const from = this.host.localFrom()

@@ -28,6 +28,7 @@ import { storedFields } from '../format/stored-document.ts'
 import { finishBranch, repeatDeletions, withSpace } from './deletions.ts'
 import { assertSameRoom, type ForkedMerge, noteRefusals } from './forked-merge.ts'
 import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, takeState, timeoutMs } from './items.ts'
+import { hasVerdicts, noteVerdicts } from './verdicts.ts'
 
 /**
  * Adds the next batch, or ends the merge.
@@ -94,6 +95,7 @@ async function addIn(
   const setBack = async (rejected: readonly RejectedItem[]): Promise<void> => {
     const refused = batch.items.filter(item => rejected.some(({ index, refusal }) => refusal && index === item.index))
     if (merge !== undefined) await noteRefusals(merge, { ...batch, items: refused })
+    if (hasVerdicts(batch, rejected)) await noteVerdicts(adding, batch, rejected)
     if (rejected.length > 0) await core.mergeSetBack(id, batch.at, rejected)
   }
   await setBack(rejectedItems)

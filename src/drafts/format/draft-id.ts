@@ -1,11 +1,34 @@
 /**
- * The hash of a draft's room follows the random digits of its id, where every outbox and every
- * release keeps it (D33).
+ * A draft's id says what the draft was made on, because every outbox and every release keeps it:
+ *
+ *   23 random digits | a letter | 8 digits of the cluster that the user saw | the room's hash (D33)
+ *
+ * The letter is `s` if the user saw the draft's document there, and else `u` (D40, D41). Up to
+ * release 0.6, and for a host, all 32 digits before the room are random.
  */
 
 export const idBytes = 16
 
-export const withRoom = (id: string, room: number | undefined): string => id + (room?.toString(16) ?? '')
+const letterAt = 23
+const roomAt = 2 * idBytes
+
+/** What the user saw when a draft was made. */
+export interface Sight {
+  /** As `historyOf`. */
+  readonly history: string
+  readonly hasDocument: boolean
+}
+
+export function draftId(random: string, sight: Sight | undefined, room: number | undefined): string {
+  const mark = sight === undefined ? '' : (sight.hasDocument ? 's' : 'u') + sight.history
+  return random.slice(0, roomAt - mark.length) + mark + (room?.toString(16) ?? '')
+}
 
 /** Empty for a draft of a lone database, of a release up to 0.5, or of an outbox of one room. */
-export const roomDigitsOf = (id: string): string => id.slice(2 * idBytes)
+export const roomDigitsOf = (id: string): string => id.slice(roomAt)
+
+export function sightOf(id: string): Sight | undefined {
+  const letter = id[letterAt]
+  if (letter !== 's' && letter !== 'u') return undefined
+  return { history: id.slice(letterAt + 1, roomAt), hasDocument: letter === 's' }
+}

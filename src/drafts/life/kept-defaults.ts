@@ -32,6 +32,8 @@ export interface KeptBase {
   readonly mutated?: readonly string[] | undefined
   /** Whether `mutated` is empty. Release 0.6 knows only this. */
   readonly isUnmutated?: boolean | undefined
+  /** The draft changes a row that its device had stored before `discard-local` (D40). */
+  readonly isOnStored?: boolean
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]
   /** On a creator that the argument lacks. */

@@ -62,6 +62,10 @@ export class Screen implements Data, Frames, PageSide {
   results: GuestResults | undefined
   /** The preview of the last frame that the page has taken. */
   shown: Preview | undefined
+  /** The last snapshot of which results were shown, by its name. Undefined without results. */
+  displayedState: string | undefined
+  /** Likewise, the last one that the page has got to read. */
+  private grantedState: string | undefined
   private readonly core: Backend
   private readonly driver: Driver
   /** What each snapshot of the page reads, by its name. */
@@ -127,7 +131,12 @@ export class Screen implements Data, Frames, PageSide {
   }
 
   onShow(): void {
+    this.displayedState = this.grantedState
     this.display(this.shown)
+  }
+
+  onIdle(): void {
+    this.displayedState = undefined
   }
 
   peek(key: Uint8Array) {
@@ -237,6 +246,7 @@ export class Screen implements Data, Frames, PageSide {
     const { base, pin, frame } = this.driver.state
     if (base.known !== undefined || !('snapshot' in pin)) return this.knownSnapshot()
     const { snapshot } = pin
+    this.grantedState = snapshot.name
     const { writes } = frame!.value.preview.state
     this.readers.set(snapshot.name, writes.size === 0 ? core : new DraftedState(groundOf(core, snapshot), writes))
     return snapshot

@@ -30,6 +30,7 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
+import { assertNotDropped, assertNoVerdict, isOfOtherData } from './own-data.ts'
 import { assertOwnRoom } from './own-room.ts'
 import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
@@ -175,14 +176,19 @@ export class PeerChannel implements DraftChannel {
     if (deliveries.length > 1) for (const { draft } of deliveries) expectBuiltIn(tx, draft)
     const totals = new TotalSteps(tx)
     const endMs = core.clock.now() + batchMax.ms
+    const checked = new Set<object>()
     for (const delivery of deliveries) {
       assertOwnRoom(delivery, status)
       const { draft } = delivery
-      const { claim, inContext } = this.callOf(draft)
+      const call = this.callOf(draft)
+      const { claim, inContext } = call
+      const isForeign = isOfOtherData(call, status)
+      if (isForeign) assertNotDropped(call, status)
       const creator = claim && this.options.life.state.drafts.get(claim.creator)?.stored
       // D30: the outcomes of the drafts so far refuse it.
       if (creator && isDisplaced(claim, attempt.inserted.get(creator.serial))) break
       await inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
+      if (isForeign) await assertNoVerdict(tx, status, checked)
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break

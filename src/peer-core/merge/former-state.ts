@@ -42,13 +42,16 @@ class CacheMiss {
 export class FormerState implements EngineSnapshot {
   readonly applied = index(0)
   readonly version = versionOf(rowsAt)
+  /** The id of the cluster whose data these are. */
+  readonly cluster: string
   private readonly pages: readonly FormerPage[]
   private readonly load: (at: number) => Promise<readonly Item[]>
   private readonly cache: Loaded = new Map()
   /** Callbacks for the end of this state. Undefined once reads see the room. */
   onEnd: Set<() => void> | undefined = new Set()
 
-  constructor(pages: readonly FormerPage[], load: (at: number) => Promise<readonly Item[]>) {
+  constructor(cluster: string, pages: readonly FormerPage[], load: (at: number) => Promise<readonly Item[]>) {
+    this.cluster = cluster
     this.pages = pages
     this.load = load
   }

@@ -59,7 +59,7 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated' | 'noted' | 'noteCopy'>
+  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated' | 'isEmptied' | 'noted' | 'noteCopy'>
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -87,6 +87,8 @@ export class Staging {
   private addedTo: string | undefined
   /** What reads have used of a file, by the text of the space's name. */
   private shown: { readonly file: StagingFile; readonly spaces: Map<string, FormerState> } | undefined
+  /** What live results show while `Room.isEmptied` holds. */
+  private blank: FormerState | undefined
   /** Set while batches could be added, but none was since the watermark reached `from`. */
   private stall: { readonly from: number; readonly cancel: Cancel } | undefined
 
@@ -170,7 +172,7 @@ export class Staging {
       if (this.files.includes(file)) return (await file.page(at)).items
       throw new HarmonyError('SNAPSHOT_TOO_OLD', 'this state was from before a merge, which has ended; read again')
     }
-    const open = (): FormerState => new FormerState(pages, at => this.queue.run(() => load(at)))
+    const open = (): FormerState => new FormerState(file.origin, pages, at => this.queue.run(() => load(at)))
     if (file.isExpired) return open()
     this.shown ??= { file, spaces: new Map() }
     const state = this.shown.spaces.get(name) ?? open()
@@ -178,9 +180,26 @@ export class Staging {
     return state
   }
 
+  /** The cluster whose data local snapshots show. */
+  get shownCluster(): string {
+    return this.fileToShow?.origin ?? this.host.life.peer.cluster
+  }
+
+  /** `discard-local` makes no copy. Live results need a state all the same, to show drafts. */
+  emptied(): FormerState | undefined {
+    if (!this.host.room.isEmptied) return undefined
+    this.refresh()
+    this.blank ??= new FormerState(this.host.life.peer.cluster, [], async () => [])
+    return this.blank
+  }
+
   /** Call this when the peer or the files have changed. @param from The watermark's position. */
   refresh(from = this.stall?.from ?? 0): void {
-    const { fileToShow: file, shown } = this
+    const { fileToShow: file, shown, blank } = this
+    if (blank !== undefined && (!this.host.room.isEmptied || blank.cluster !== this.host.life.peer.cluster)) {
+      this.blank = undefined
+      blank.end()
+    }
     if (shown !== undefined && shown.file !== file) {
       this.shown = undefined
       for (const state of shown.spaces.values()) state.end()
@@ -327,7 +346,7 @@ export class Staging {
     const states: OwnState[] = []
     for (const pages of file.pages.values()) {
       const { space } = await file.page(pages[0]!.at)
-      states.push(savedStateOf(space, new FormerState(pages, async at => (await file.page(at)).items)))
+      states.push(savedStateOf(space, new FormerState(file.origin, pages, async at => (await file.page(at)).items)))
     }
     async function* batches(): AsyncGenerator<MergeBatch> {
       for await (const batch of ownBatches(states, readDefaults)) {

@@ -13,7 +13,7 @@ import { coreJoin } from '../../core-ports/join-options.ts'
 import { decodeLink, encodeLink, formerOf } from '../../core-ports/link.ts'
 import { invalid } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
-import type { CoreJoin, CoreMove, CoreShare, DraftRooms } from '../../core-ports/ports.ts'
+import type { CoreJoin, CoreMove, CoreShare, DraftData, DraftRooms } from '../../core-ports/ports.ts'
 import type { Directory, Platform } from '../../platform.ts'
 import { endOfHistory, isBeyond, unprovenCommits } from '../move/history-end.ts'
 import { recordReturn } from '../move/removal.ts'
@@ -22,10 +22,11 @@ import { lookEveryMs, patienceMs, seal } from '../move/seal.ts'
 import { hasMergedBranches, hasSplitFrom, noteSplit } from '../move/splits.ts'
 import { probeWitness, sealAgain, type VisitHost } from '../move/witness-visits.ts'
 import { outcome } from '../outcome.ts'
+import { droppedIn, isVoid, withJoin } from './discards.ts'
 import { holdingOf } from './holding.ts'
-import { LinkFile, type Passage } from './link-file.ts'
+import { type Discard, LinkFile, type Passage } from './link-file.ts'
 import * as machine from './machine.ts'
-import { draftRooms, onlyInserts, passageOf, withPassage } from './passages.ts'
+import { draftRooms, onlyInserts, passageOf, roomOfData, withPassage } from './passages.ts'
 import { Stays } from './stay.ts'
 import { viewOf } from './view.ts'
 
@@ -126,6 +127,22 @@ export class Room {
     }
   }
 
+  get draftData(): Omit<DraftData, 'shown'> {
+    const { view } = this
+    const { discards } = this.file
+    return {
+      isDiscarding: view.stay?.onConflict === 'discard-local' && !view.isMember,
+      dropped: discards.length === 0 ? [] : droppedIn(discards, this.draftRooms.left, this.link, view),
+    }
+  }
+
+  /** `discard-local` has dropped the data, and the store cannot answer local reads yet. */
+  get isEmptied(): boolean {
+    const [last] = this.file.discards
+    const { store, peer } = this.host.life
+    return last !== undefined && store.generation <= last.generation + 1 && peer.clients.awaitsCatchUp
+  }
+
   get hasMoved(): boolean {
     return machine.hasMoved(this.state, this.view)
   }
@@ -210,6 +227,8 @@ export class Room {
   /** Called after each change of the peer. */
   onChange(): void {
     this.stays.onChange()
+    const { discards } = this.file
+    if (discards.length > 0 && isVoid(discards[0]!, this.view)) this.noteDiscards(discards.slice(1))
     this.send(tick)
   }
 
@@ -321,6 +340,8 @@ export class Room {
     const { life, rows, leave } = this.host
     // The search has found its room while the link was stored.
     if (replaces && machine.isIn(this.view.stay, join) && !this.view.isSearching) return this.stays.join(join, true)
+    const present = { from: roomOfData(this.file.passages, this.view), generation: life.store.generation }
+    this.noteDiscards(withJoin(this.file.discards, join, this.view, present))
     const passage = passageOf(this.file.passages, join, this.view)
     // Not awaited, because the machine counts on a job that begins in this turn.
     if (passage !== undefined) this.noted = this.note(withPassage(this.file.passages, passage)).catch(this.report)
@@ -349,6 +370,13 @@ export class Room {
   private note(passages: readonly Passage[]): Promise<void> {
     this.file.passages = passages
     return this.file.save()
+  }
+
+  /** A full disk is a reason to discard, so the notes may have to do with memory. */
+  private noteDiscards(discards: readonly Discard[]): void {
+    if (discards.length + this.file.discards.length === 0) return
+    this.file.discards = discards
+    this.file.save().catch(error => isHarmonyError(error, 'QUOTA') || this.report(error))
   }
 
   /** SEAL9. A server that the room has left may be gone for good, so only the others count. */

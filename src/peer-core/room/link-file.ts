@@ -3,8 +3,8 @@
  * value, and the last one counts. Releases before 0.3 ignore the file.
  *
  * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
- * are the other `Links` and the passages, in a list of one element. They hold only for the record
- * that follows them. Without a link, that is a record which is no value.
+ * are the other `Links`, the passages and the discards, in a list of one element. They hold only
+ * for the record that follows them. Without a link, that is a record which is no value.
  */
 
 import type { LinkJoinOptions } from '../../api/types.ts'
@@ -45,7 +45,16 @@ export interface Passage {
   readonly takes: 'all' | 'inserts' | undefined
 }
 
-type Stored = Links & { readonly passages?: readonly Passage[] }
+/** See `discards.ts`. */
+export interface Discard {
+  readonly cluster: string
+  /** The room of the data. Undefined for a lone database. */
+  readonly from: RoomHash | undefined
+  /** That of the store when the join began. */
+  readonly generation: number
+}
+
+type Stored = Links & { readonly passages?: readonly Passage[]; readonly discards?: readonly Discard[] }
 
 const noLink = Uint8Array.of(0xff)
 
@@ -56,6 +65,7 @@ export class LinkFile {
   compress: boolean | undefined
   /** `save` stores these, too. */
   passages: readonly Passage[] = []
+  discards: readonly Discard[] = []
   /** The links as of the last call, which may not be durable yet. */
   private links: Links = {}
   private readonly directory: Directory
@@ -76,9 +86,10 @@ export class LinkFile {
       if (typeof value === 'boolean') this.compress = value
       else if (Array.isArray(value)) others = value[0]
       else {
-        const { passages = [], ...links } = others
+        const { passages = [], discards = [], ...links } = others
         this.links = { ...links, remembered: value as Remembered | undefined }
         this.passages = passages
+        this.discards = discards
         others = {}
       }
     })
@@ -107,8 +118,9 @@ export class LinkFile {
   }
 
   private recordsOf(links: Links): readonly Uint8Array[] {
-    const { passages, compress } = this
-    return recordsOf(passages.length === 0 ? links : { ...links, passages }, compress)
+    const { passages, discards, compress } = this
+    const notes = { ...(passages.length > 0 && { passages }), ...(discards.length > 0 && { discards }) }
+    return recordsOf({ ...links, ...notes }, compress)
   }
 }
 

@@ -17,7 +17,7 @@ const passagesMax = 8
  * The room of the data that the device shows. A staged copy still belongs to the former one.
  * Undefined until the device has been admitted to a room.
  */
-function roomOfData(passages: readonly Passage[], view: View): RoomHash | undefined {
+export function roomOfData(passages: readonly Passage[], view: View): RoomHash | undefined {
   const { copy, home, stay } = view
   const passage = passages.find(({ cluster }) => cluster === copy?.origin)
   if (passage !== undefined) return passage.from

@@ -1,0 +1,45 @@
+/** Stores the verdicts of a merge for the drafts that wait behind it (D41). */
+
+import { outsideScope } from '../../base/async-context.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { catalogRow } from '../../core-ports/backup-rows.ts'
+import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { PlacedBatch, RejectedItem } from '../../core-ports/merge-batch.ts'
+import { verdictRow } from '../../core-ports/merge-verdicts.ts'
+import { storeReads } from '../../core-ports/options.ts'
+import { collectionName, prefixIn } from '../../core-ports/own-batches.ts'
+import { rawRows } from '../../core-ports/own-row.ts'
+import type { Adding } from '../../database/transfers.ts'
+import { type Part, takeState, timeoutMs } from './items.ts'
+
+/**
+ * Call it before the items become conflicts: a repeated batch no longer has those.
+ * @throws The errors of a transaction.
+ */
+export async function noteVerdicts(
+  { db }: Adding,
+  batch: PlacedBatch,
+  rejected: readonly RejectedItem[],
+): Promise<void> {
+  const taken = new Set(rejected.flatMap(({ index, refusal }) => (refusal?.code === 'EXISTS' ? index : [])))
+  const tx = await outsideScope(() => db.begin({ timeoutMs }))
+  try {
+    const part = tx as unknown as Part
+    await takeState(part)
+    const [catalog] = rawRows(await part.reads.unrecorded([catalogRow], storeReads))
+    const prefix = prefixIn(catalog?.value, collectionName(batch.collection))
+    if (prefix === undefined) return
+    const peer = db.cluster.status()
+    for (const { key } of batch.items.filter(({ index }) => taken.has(index)))
+      part.change({ type: 'put', key: verdictRow(peer, concatBytes(prefix, key)), value: encodeValue(true) })
+    await tx.commit()
+  } finally {
+    await tx.rollback()
+  }
+}
+
+/** Any other database on a witness passes for a fork, so only common commits tell of a relation. */
+export const hasVerdicts = ({ space, forks = [] }: PlacedBatch, rejected: readonly RejectedItem[]): boolean =>
+  space.length === 0 &&
+  forks.every(({ shared }) => shared.every(at => at === 0)) &&
+  rejected.some(({ refusal }) => refusal?.code === 'EXISTS')
