@@ -427,3 +427,91 @@ test('a phone follows a move of 3 MB over a cut line, a cancel and two reloads @
 test('it compiles against the packed types @once', ({ app }) => {
   expect(app.npm('run', 'build')).toContain('built in')
 })
+
+/** Noise does not compress, so it has about 190 kB. */
+async function chooseSmallPhoto(selector: string): Promise<void> {
+  const image = new ImageData(300, 200)
+  for (let at = 0; at < image.data.length; at++) image.data[at] = at % 4 === 3 ? 255 : Math.random() * 256
+  const canvas = new OffscreenCanvas(image.width, image.height)
+  canvas.getContext('2d')!.putImageData(image, 0, 0)
+  const chosen = new DataTransfer()
+  chosen.items.add(new File([await canvas.convertToBlob()], 'noise.png', { type: 'image/png' }))
+  const input = document.querySelector<HTMLInputElement>(selector)!
+  input.files = chosen.files
+  input.dispatchEvent(new Event('change', { bubbles: true }))
+}
+
+/** Presses "Export". Returns those of the texts that the file has, or the alert. */
+async function exported(tab: Tab, ...texts: readonly string[]): Promise<readonly string[]> {
+  await tab.run(() => {
+    const note = (outcome: string) => Object.assign(window, { outcome })
+    Object.assign(window, { outcome: undefined, alert: note })
+    HTMLAnchorElement.prototype.click = async function () {
+      note(await (await fetch(this.href)).text())
+    }
+  })
+  await tab.press('Export')
+  const look = (texts: readonly string[]) => {
+    const { outcome } = window as { outcome?: string }
+    return outcome?.startsWith('The notes') ? [outcome] : outcome && texts.filter(text => outcome.includes(text))
+  }
+  await expect.poll(() => tab.run(look, texts), slowly).toBeTruthy()
+  return (await tab.run(look, texts)) as readonly string[]
+}
+
+test('a phone merges into a room with photos at 30 kB/s, and its user goes on @deep @once', async ({
+  app,
+  newDevice,
+  newTab,
+}, info) => {
+  test.skip(info.project.name !== 'apps-chromium', 'it takes a minute, and does not depend on the engine')
+  test.slow()
+  await app.start()
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  const theirs = ['Porto', 'Lisbon', 'Faro', 'Braga']
+  for (const title of theirs.toReversed()) {
+    await write(first, title)
+    await first.press(title)
+    await shows(first, 'dialog .primary', 'Done')
+    await first.run(chooseSmallPhoto, labelled('Photo'))
+    await first.press('Done')
+  }
+  const link = await linkOf(first)
+  await status(first, 'Synced')
+  await first.close()
+
+  const tab = await newTab(phone.url)
+  await write(tab, 'Milk', 'Two litres')
+  await shows(tab, '.waits')
+  await isStored(tab)
+  // The link has the address of the laptop's line.
+  laptop.shape = { roundTripMs: 300, bytesPerMs: 30 }
+  await tab.run(hash => location.assign(hash), link)
+  await tab.press('Sync both')
+  await expect.poll(() => progressOf(tab), slowly).toBeGreaterThan(0)
+  await picture(tab, info.outputPath('joining'))
+  await tab.press('Keep writing')
+
+  const text = 'Two litres of oat milk'
+  await tab.press('Milk')
+  await fill(tab, labelled('Text'), ...keystrokes(text).slice(10))
+  await tab.press('Done')
+  await write(tab, 'Eggs')
+  await titles(tab, 'Eggs', 'Milk')
+  await picture(tab, info.outputPath('typed'))
+  expect(await exported(tab, 'Milk')).toEqual(['Milk'])
+
+  await tab.reload()
+  await expect.poll(() => tab.texts('.note span'), slowly).toEqual([text])
+  await shows(tab, 'dialog')
+  await picture(tab, info.outputPath('reloaded'))
+  await expect.poll(() => tab.texts('[role=status]'), slowly).toEqual(['Synced'])
+  await titles(tab, 'Eggs', 'Milk', ...theirs)
+  await shows(tab, '.note span', text)
+  await shows(tab, '.note img', ...theirs.map(() => ''))
+  await shows(tab, '[role=alert]')
+  await picture(tab, info.outputPath('merged'))
+  expect(await exported(tab, 'Eggs', text, ...theirs)).toEqual(['Eggs', text, ...theirs])
+  expectNothingUncaught(first, tab)
+})

@@ -4,6 +4,7 @@ import { mountDevtools } from 'harmonydb/devtools'
 import { useDatabase } from 'harmonydb/react'
 import { StrictMode, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
+import { Backup } from './backup.tsx'
 import { Notes } from './notes.tsx'
 import { Refusals } from './refusals.tsx'
 import { openNotes } from './schema.ts'
@@ -43,6 +44,7 @@ function App() {
           <Status db={db} />
         </div>
         <Share db={db} />
+        <Backup db={db} />
         <button type="button" onClick={logOut}>
           Log out
         </button>

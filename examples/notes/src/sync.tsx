@@ -7,9 +7,10 @@ import { Dialog } from './dialog.tsx'
 import type { Db } from './schema.ts'
 
 export function Status({ db }: { db: Db }) {
-  const { health, members, witness } = useCluster(db)
+  const { health, members, merge, witness } = useCluster(db)
   const waiting = useLive(db.drafts)?.filter(draft => draft.state !== 'refused').length
   const others = members.filter(member => member.state === 'connected').length
+  if (merge && health !== 'no-quorum' && health !== 'left') return <p role="status">Syncing, keep the app open</p>
   if (health === 'solo') return <p role="status">On this device</p>
   if (health === 'electing') return <p role="status">Connecting…</p>
   if (health !== 'ok') return <p role="status">Not synced{waiting ? ', changes wait here' : ''}</p>
@@ -100,12 +101,16 @@ export function Share({ db }: { db: Db }) {
   )
 }
 
+const looking = 'Looking for your notes…'
 const linkInAddress = () => (location.hash.includes('#hl1_') ? location.hash : '')
+
+const forgetLink = () => history.replaceState(null, '', location.pathname)
 
 /** It asks first, because the sender of a link gets the notes of this device, too. */
 export function Invitation({ db }: { db: Db }) {
   const [link, setLink] = useState(linkInAddress)
   const [news, setNews] = useState('')
+  const [isAside, setAside] = useState(false)
   const joining = useRef<AbortController>(undefined)
   // A link that is opened in this tab loads no new page.
   useEffect(() => {
@@ -115,25 +120,35 @@ export function Invitation({ db }: { db: Db }) {
   }, [])
   const close = () => {
     joining.current?.abort()
-    history.replaceState(null, '', location.pathname)
+    forgetLink()
     setLink('')
     setNews('')
+    setAside(false)
   }
   const join = () => {
-    setNews('Looking for your notes…')
+    setNews(looking)
     joining.current = new AbortController()
     const { signal } = joining.current
-    joinWithNotes(db, link, signal).then(close, error => signal.aborted || setNews(error.message))
+    joinWithNotes(db, link, signal).then(close, error => {
+      if (signal.aborted) return
+      setNews(error.message)
+      setAside(false)
+    })
   }
-  if (link === '') return null
+  // The database remembers the link, so the sync goes on after a reload, without a question.
+  const keepWriting = () => {
+    forgetLink()
+    setAside(true)
+  }
+  if (link === '' || isAside) return null
   return (
     <Dialog onClose={close}>
       <h2>Sync with the device that made this link?</h2>
       <p>{news || 'Both will have the notes of both.'}</p>
       <Progress db={db} />
       <div className="row">
-        <button type="button" className="primary" onClick={join}>
-          Sync both
+        <button type="button" className="primary" onClick={news === looking ? keepWriting : join}>
+          {news === looking ? 'Keep writing' : 'Sync both'}
         </button>
         <button type="button" onClick={close}>
           Not now
