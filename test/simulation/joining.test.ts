@@ -6,6 +6,7 @@ import type { ExportOptions } from '../../src/api/types.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
 import { joinOnOpen } from '../../src/database/joins.ts'
 import type { Database } from '../../src/index.ts'
+import { browserWith } from './shared-tabs-setup.ts'
 import { via, type WorldOptions, witnessWorld } from './witness-world.ts'
 
 const ignore = (): void => {}
@@ -23,7 +24,7 @@ async function exported({ db }: { db: Pick<Database, 'export'> }, options?: Expo
   }
 }
 
-const ticket = ({ db }: SimulatedPeer): Promise<number | string> =>
+const ticket = ({ db }: { db: Pick<Database, 'transaction'> }): Promise<number | string> =>
   db
     .transaction(async tx => {
       const next = ((await tx.get<number>('last')) ?? 0) + 1
@@ -84,6 +85,17 @@ function photo(seed: number): Uint8Array {
     return state >>> 8
   })
 }
+
+test('INVITE7 WHOLE5 hold in a tab that is a client of another', async () => {
+  const { dbs, others, run } = await browserWith(2, 1)
+  const [holder, db] = dbs
+  await run(others[0]!.transaction(tx => [tx.put('last', 500), tx.put('note', 'milk')]))
+  const link = await run(others[0]!.cluster.share({ via }))
+  const joining = db.cluster.join(link).then(() => db.cluster.status().health)
+  const calls = [joining, ticket({ db }), exported({ db }, { consistency: 'local' })]
+  expect(await run(Promise.all(calls))).toEqual(['ok', 501, 'milk'])
+  expect(await run(holder.get('last'))).toBe(501)
+})
 
 test('INVITE7 a join with merge takes writes while it seeks its room', async () => {
   const { cluster, run, link, phone } = await world('merge')
