@@ -1,9 +1,9 @@
 /**
  * The state from which a peer exports, by whose data it has (`Holding`).
  *
- * WHOLE5  An export has all committed data of the device, or fails. With `nothing`, it waits for the
- *         room's data. While a merge has items, it has the former data if it is `local`, and the
- *         room's if the caller has asked for those.
+ * WHOLE5  An export has all committed data of the device, or fails. With `nothing`, it waits for
+ *         the room's data. While a merge has items, it has the former data if it is `local`, and
+ *         the room's if the caller has asked for those.
  */
 import { HarmonyError } from '../base/errors.ts'
 import type { Holding } from '../core-ports/holding.ts'
