@@ -171,6 +171,8 @@ export class DraftDriver implements SentDrafts {
     }
     this.bases = new Bases(this, core, this.previewHost, () => this.screen?.shown)
     this.sights = new Sights(core, documents, this.previewHost)
+    this.sights.onStatus(this.sender.status)
+    this.sender.onStatus = status => this.sights.onStatus(status)
     const shownCreator = (document: string) => this.screen?.creatorOf(document)
     this.creators = new Creators(this, documents, { outbox, bases: this.bases, shownCreator, saveDefaults })
     const confirming = elsewhere?.confirmOwner?.()
@@ -379,7 +381,6 @@ export class DraftDriver implements SentDrafts {
     const stopping = this.sender.stopUpload(closingMs)
     if (stopping !== undefined) await stopping
     this.sender.stop()
-    this.sights.stop()
     this.dispatch({ type: 'closed' })
     for (const cancel of this.timers) cancel()
     if (this.unread !== undefined) await this.unread

@@ -32,13 +32,11 @@ export class Sights {
   private latest: Preview | undefined
   // If the data are gone already, the ids of the drafts are all that is known.
   readonly checks = new Passes<Call>(calls => this.check(calls).catch(() => {}))
-  readonly stop: () => void
 
   constructor(core: Backend, documents: DeviceDocuments, host: PreviewHost) {
     this.core = core
     this.documents = documents
     this.host = host
-    this.stop = host.elsewhere === undefined ? core.subscribe(status => this.onStatus(status)) : () => {}
   }
 
   /** @param displayed The name of the snapshot that live results show, if there are any. */
@@ -56,7 +54,8 @@ export class Sights {
     if (this.isDiscarding) this.checks.add(call)
   }
 
-  private onStatus(status: StatusSnapshot): void {
+  onStatus(status: StatusSnapshot | undefined): void {
+    if (status === undefined || this.host.elsewhere !== undefined) return
     this.status = status
     const isDiscarding = status.draftData?.isDiscarding === true
     if (isDiscarding === this.isDiscarding) return

@@ -93,7 +93,9 @@ export class Sender {
   private obstacle: string | undefined
   /** Set when the first draft is made here. */
   private floor: number | undefined
-  private status: StatusSnapshot | undefined
+  status: StatusSnapshot | undefined
+  /** Hears of each later status. */
+  onStatus = (_: StatusSnapshot): void => {}
 
   constructor(options: SenderOptions) {
     this.options = options
@@ -107,6 +109,7 @@ export class Sender {
     })
     this.unsubscribe = options.core.subscribe(status => {
       this.status = status
+      this.onStatus(status)
       const { cluster } = status
       if (cluster.transfers?.up !== undefined) this.pipeline?.onUpload()
       const reach = reachOf(status, options.room)
