@@ -7,6 +7,10 @@ import { keptPlan, keptPlans } from './lifetime-seeds.ts'
 
 /** What the stories of these plans must tell, or they have missed their cases. */
 const told: Readonly<Record<string, string>> = {
+  'edits-during-a-merge.json': 'by the newcomer',
+  'edits-during-discard.json': 'by the newcomer',
+  'export-during-a-merge.json': 'joins (merge)',
+  'export-during-first-download.json': 'joins (empty)',
   'forked-peer-decides.json': 'will end a conflict',
   'forgotten-vote.json': 'recovers, because',
   'merge-cancelled-twice.json': 'the merge of cy is cancelled',
@@ -17,6 +21,7 @@ const told: Readonly<Record<string, string>> = {
   'second-merge-of-a-migrated-copy.json': 'the merge of bob fails with TIMEOUT',
   'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
   'switch-cut-short.json': 'the switch of bob will meet',
+  'ticket-during-first-join.json': 'joins (empty)',
   'witness-full-amid-an-import.json': 'If a witness is full, raise its limit',
   'witness-put-back-before-a-move.json': 'ada recovers',
 }

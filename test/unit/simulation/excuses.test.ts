@@ -41,7 +41,7 @@ it('no event gains an excuse, and no excuse gains a code', () => {
     'partial merge: device-restored recover witness-put-back witness-wiped directory-put-back room-replaced new-device sign-out new-link move-interrupted move-forced leave-and-share join-interrupted',
     'edit beats deletion: device-restored recover witness-put-back witness-wiped directory-put-back room-replaced move-forced',
     'wait for a merge: directory-put-back room-replaced new-device sign-out',
-    'discarded data: device-restored recover witness-put-back witness-wiped move-forced',
+    'discarded data: device-restored recover witness-put-back witness-wiped move-forced newcomer',
     'outdated page: VERSION_MISMATCH release',
     'older schema: VALIDATION FORBIDDEN release release-rolled-back',
     'migrated update: VALIDATION release',
@@ -59,6 +59,7 @@ it('no event gains an excuse, and no excuse gains a code', () => {
     'first download:',
     'import without quorum: import-interrupted large-import',
     'import on a full witness: large-import',
+    'expired export: SNAPSHOT_TOO_OLD',
     'fenced backup: LOCKED directory-put-back second-host',
     'refused restore: ABSENT VALIDATION EXISTS room-replaced restore-left-over',
   ])

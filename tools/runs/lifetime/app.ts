@@ -6,6 +6,7 @@ import type { Database, Draft, Live, Transaction } from '../../../src/api/types.
 import type { SeededRandom } from '../../../src/base/random.ts'
 import { type CollectionDefinitions, keepMutators } from '../../../src/index.ts'
 import { CardViews, cardMutators, cardsCollection, drawCardEdit } from './cards.ts'
+import { diaryCollection } from './diary.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
 import { type Note, wrongResults } from './oracle/queries.ts'
@@ -26,7 +27,7 @@ import {
 import { drawSetting, settingsCollection, valuesOfSettings } from './settings.ts'
 import { numbered, type Versions } from './versions.ts'
 
-type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings'
+type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings' | 'diary'
 
 /** The schemas are made at run time, so the compiler cannot derive this type. */
 export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
@@ -62,6 +63,7 @@ export function collectionsOf(release: Release, installation: Installation): Col
     ...(traits.includes('operators') && { posts: postsCollection(versions, keep) }),
     ...(traits.includes('cards') && { cards: cardsCollection }),
     ...(traits.includes('upserts') && { settings: settingsCollection(versions, keep) }),
+    ...(traits.includes('diaries') && { diary: diaryCollection }),
   } as CollectionDefinitions
 }
 

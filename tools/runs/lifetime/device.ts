@@ -9,6 +9,7 @@ import type { DatabaseEvent } from '../../../src/index.ts'
 import { SimulatedBrowser, type SimulatedTab } from '../workloads/tabs/browser.ts'
 import { type AppDatabase, collectionsOf } from './app.ts'
 import { type Context, said } from './context.ts'
+import { type Course, footingOf, isChanging, withFooting } from './course.ts'
 import { Line, type Listener } from './line.ts'
 import { Login } from './login.ts'
 import { type OnConflict, type Opening, openMember, openPeer, openStore } from './open.ts'
@@ -44,12 +45,7 @@ export class Device {
   state: 'free' | 'busy' | 'frozen' = 'free'
   /** Until when each disturbance of its pages has lasted. */
   readonly delays = new Map<Excuse, number>()
-  /** From its `leave` until it has merged back. */
-  isAway = false
-  /** Its `join` may leave the room: it has a new link, or its user may give it up. */
-  isRejoining = false
-  /** The room has moved, so its user decides no conflict of the old one. */
-  awaitsLink = false
+  course: Course = { type: 'stays' }
   /** A page has heard that the room has another history, and the app has yet to decide. */
   hasConflict = false
   private readonly context: Context
@@ -59,8 +55,6 @@ export class Device {
   private readonly running = new Map<Page, Running>()
   private readonly counts = { pages: 0, stores: 0, queues: 0, absences: 0, backups: 0 }
   private aheadMs = 0
-  /** It brings data of its own to a room by link, and was not yet seen among its members. */
-  private isEntering = false
   /** The latest time that the clock has shown at an edit, and at one before the last restore. */
   private readonly editedMs = { ever: 0, beforeRestore: 0 }
   /** The drafts that were made while the clock was behind the latter, and their successors. */
@@ -108,9 +102,9 @@ export class Device {
 
   /** Its calls may reach its own data, because a join that fails is taken back. */
   get isOutside(): boolean {
-    const cluster = this.isEntering ? this.db?.cluster : undefined
-    if (cluster !== undefined && cluster.members().length > 1) this.isEntering = false
-    return this.isApart || this.isEntering
+    const cluster = footingOf(this.course) === 'enters' ? this.db?.cluster : undefined
+    if (cluster !== undefined && cluster.members().length > 1) this.course = withFooting(this.course, 'stays')
+    return this.isApart || footingOf(this.course) === 'enters'
   }
 
   get hasShownData(): boolean {
@@ -137,7 +131,7 @@ export class Device {
 
   /** The app has ended that call itself, by a leave, a switch or a cancelled join. */
   isEndedByLeave(error: unknown): boolean {
-    return (this.isAway || this.awaitsLink || this.isRejoining) && isHarmonyError(error, 'NOT_MEMBER')
+    return isChanging(this.course) && isHarmonyError(error, 'NOT_MEMBER')
   }
 
   awaitsToken(page: Page): boolean {
@@ -257,7 +251,7 @@ export class Device {
     // The copy of one member replaces that of another.
     if (place.type === 'host' && this.place.type === 'host') this.counts.stores++
     if (place.type === 'apart') this.counts.absences++
-    if (this.isApart) this.isEntering = place.type === 'link'
+    if (this.isApart) this.course = withFooting(this.course, place.type === 'link' ? 'enters' : 'stays')
     this.place = place
   }
 

@@ -3,6 +3,7 @@ import { newAborter } from '../../../platform/simulation/cluster.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import type { Context } from './context.ts'
+import { type Course, during } from './course.ts'
 
 export interface Limits {
   readonly signal?: ReturnType<typeof newAborter>['signal']
@@ -37,15 +38,13 @@ export function endingOf<T>(context: Context, subject: string, limits: Limits, c
 /** With the trait `impatient users`, a user gives the join up once before waiting for it. */
 export async function repair(
   context: Context,
-  device: { isRejoining: boolean },
+  device: { course: Course },
   subject: string,
   join: (limits: Limits) => Promise<unknown>,
   awaitJoin: () => Promise<unknown>,
 ): Promise<void> {
-  device.isRejoining = context.traits.includes('impatient users')
-  if (device.isRejoining) await tryBriefly(context, subject, join)
-  await awaitJoin()
-  device.isRejoining = false
+  if (!context.traits.includes('impatient users')) return void (await awaitJoin())
+  await during(device, 'rejoins', () => tryBriefly(context, subject, join).then(awaitJoin))
 }
 
 async function tryBriefly(context: Context, subject: string, call: (limits: Limits) => Promise<unknown>) {

@@ -17,9 +17,15 @@ export async function callLedger(
   type: LedgerCall['type'],
   ballastBytes = 0,
 ): Promise<boolean> {
-  const { db, name, state, isOutside, isAway } = device
+  const { db, name, state, isOutside, course } = device
   // A newcomer commits to its own data until it has found its room.
-  if (db === undefined || state === 'frozen' || isOutside || isAway || db.cluster.status().health === 'solo')
+  if (
+    db === undefined ||
+    state === 'frozen' ||
+    isOutside ||
+    course.type === 'away' ||
+    db.cluster.status().health === 'solo'
+  )
     return false
   const call: LedgerCall = { type, device: name, madeMs: context.nowMs }
   const number = context.history.ledger.push(call) - 1

@@ -11,8 +11,16 @@ import { hasShownData } from './oracle/presence.ts'
 
 export const tickets = { key: 'tickets', first: 500 } as const
 
-const isCounter = (value: unknown): boolean => typeof value === 'number' && value >= tickets.first
+export const isCounter = (value: unknown): boolean => typeof value === 'number' && value >= tickets.first
 const [noteId] = sharedNotes
+
+/** Resolves with whether it has found the counter. */
+export const takeTicket = (db: AppDatabase): Promise<boolean> =>
+  db.transaction(async tx => {
+    const last = await tx.get<number>(tickets.key)
+    tx.put(tickets.key, (last ?? 0) + 1)
+    return isCounter(last)
+  })
 
 type Options = { readonly consistency: 'local' | 'linearizable' }
 
@@ -22,12 +30,7 @@ const calls: Readonly<Record<string, (db: AppDatabase, options: Options) => Prom
   scan: async (db, options) =>
     isCounter((await db.scan({ start: tickets.key, end: `${tickets.key}~` }, options).toArray())[0]?.value),
   find: async (db, options) => (await db.collections.notes.find({}, options)).some(({ id }) => id === noteId),
-  transaction: db =>
-    db.transaction(async tx => {
-      const last = await tx.get<number>(tickets.key)
-      tx.put(tickets.key, (last ?? 0) + 1)
-      return isCounter(last)
-    }),
+  transaction: takeTicket,
 }
 
 async function lookUp(context: Context, device: Device, random: SeededRandom): Promise<void> {

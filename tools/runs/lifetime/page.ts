@@ -5,6 +5,7 @@ import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import { type AppDatabase, sharedNotes, type Typed, View } from './app.ts'
 import { type Context, codeOf, said } from './context.ts'
+import type { Course } from './course.ts'
 import { userOf } from './login.ts'
 import type { Excuse } from './oracle/excuses.ts'
 import type { Delay, Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
@@ -15,8 +16,7 @@ import { type Release, versionOf } from './releases.ts'
 export interface Surroundings {
   /** It is not in the room yet, or its user has signed out. */
   readonly isOutside: boolean
-  readonly isAway: boolean
-  readonly isRejoining: boolean
+  readonly course: Course
   readonly onConflict: string | undefined
   /** Nothing that it does now can take effect. */
   readonly isCutOff: boolean
@@ -72,7 +72,7 @@ export class Page {
   get isApart(): boolean {
     // A newcomer commits to its own data until it has found its room.
     const isLooking = this.device.onConflict === 'merge' && this.db?.cluster.status().health === 'solo'
-    return this.device.isOutside || this.device.isAway || isLooking
+    return this.device.isOutside || this.device.course.type === 'away' || isLooking
   }
 
   get waiting(): Draft[] {
@@ -191,7 +191,7 @@ export class Page {
       delays: [...this.waits, ...this.device.delays].map(([excuse, untilMs]): Delay => ({ excuse, untilMs })),
       doubted: doubted.flatMap(({ id }) => context.drafts.get(id)?.edit.number ?? []),
       isMerging: this.db?.cluster.status().merge === 'adding',
-      isAway: this.device.isAway,
+      isAway: this.device.course.type === 'away',
     }
   }
 
@@ -226,7 +226,7 @@ export class Page {
       !(state.type === 'open' && sharedNotes.every(id => state.view.ids.includes(id)))
     // A join that is given up after it has dropped the data leaves an empty database.
     const keepsValues =
-      hasShown(one => one.viewer === viewer && typeof one.shown !== 'string') && !this.device.isRejoining
+      hasShown(one => one.viewer === viewer && typeof one.shown !== 'string') && this.device.course.type !== 'rejoins'
     if (isEmptied && !keepsValues) return 'discarded data'
     const { health, guest } = this.db?.cluster.status() ?? {}
     if (health !== 'ok' || guest !== undefined || hasNotes(shown)) return undefined

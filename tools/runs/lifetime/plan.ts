@@ -44,6 +44,7 @@ const kinds = {
   'move-forced': ['link', 'witness'],
   'leave-and-share': ['link', 'witness'],
   'join-interrupted': ['link', 'witness'],
+  newcomer: ['link', 'witness'],
 
   offline: shared,
   'slow-line': shared,
@@ -119,6 +120,9 @@ const traitShares = {
   upserts: 0.3,
   steps: 0.85,
   'a former migrate': 0.3,
+  'watchful users': 0.5,
+  // It comes with the event `newcomer`.
+  diaries: 0,
 }
 
 export type Trait = keyof typeof traitShares
@@ -168,6 +172,7 @@ export const kindsWithLookups: readonly EventKind[] = [
   'move-forced',
   'leave-and-share',
   'join-interrupted',
+  'newcomer',
 ]
 
 /** Each is drawn from a random stream of its own, and happens once at most. */
@@ -183,6 +188,8 @@ const addedTraits: readonly Trait[] = [
   'upserts',
   'steps',
   'a former migrate',
+  'watchful users',
+  'diaries',
 ]
 
 export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): LifetimePlan {
@@ -212,7 +219,9 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   if (events?.includes('new-link') ?? seededRandom(`moves ${seed}`).chance(0.3)) addMoves(seed, setup, schedule)
   for (const kind of added) {
     const own = seededRandom(`${kind} ${seed}`)
-    if (!kinds[kind].some(one => one === setup) || !(events?.includes(kind) ?? own.chance(0.1))) continue
+    const share = kind === 'newcomer' ? 0.4 : 0.1
+    if (!kinds[kind].some(one => one === setup) || !(events?.includes(kind) ?? own.chance(share))) continue
+    if (kind === 'newcomer') app.push('diaries')
     const at = own.below(schedule.length)
     schedule.splice(at, 0, { ...schedule[at]!, kind, seed: own.below(1_000_000) })
   }

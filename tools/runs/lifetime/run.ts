@@ -12,6 +12,7 @@ import { type AppDatabase, readItems, readRoom, sharedNotes, wholeNote } from '.
 import { insertCards, readCards } from './cards.ts'
 import { Context, said } from './context.ts'
 import { Device, type Place } from './device.ts'
+import { diaryOf, entryOf } from './diary.ts'
 import { appEvents } from './events/app.ts'
 import { connectionEvents } from './events/connection.ts'
 import { copyEvents } from './events/copy.ts'
@@ -21,6 +22,7 @@ import { importEvents } from './events/import.ts'
 import { linkEvents } from './events/link.ts'
 import { mistakeEvents } from './events/mistakes.ts'
 import { moveEvents, tryOldLinks } from './events/moves.ts'
+import { newcomerEvents } from './events/newcomer.ts'
 import { ownRoomEvents } from './events/own-room.ts'
 import { type Events, occupy } from './events/scene.ts'
 import { witnessEvents } from './events/witness.ts'
@@ -36,6 +38,7 @@ import { postId } from './post.ts'
 import { checkQueries } from './queries.ts'
 import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
 import { Server } from './server.ts'
+import { watch } from './watchful.ts'
 import { Witness } from './witness.ts'
 
 export interface LifetimeRun {
@@ -65,6 +68,7 @@ const events: Required<Events> = {
   ...linkEvents,
   ...moveEvents,
   ...ownRoomEvents,
+  ...newcomerEvents,
   ...mistakeEvents,
   ...witnessEvents,
 }
@@ -161,6 +165,10 @@ class Life {
     return this.devices.flatMap(({ pages }) => pages)
   }
 
+  private get isWatched(): boolean {
+    return this.context.hasPeers && this.context.traits.includes('watchful users')
+  }
+
   private async live(): Promise<void> {
     const { context } = this
     await this.setUp()
@@ -188,7 +196,9 @@ class Life {
         await page.db!.collections.items.insert(badItem)
       if (context.traits.includes('operators')) await page.db!.collections.posts.insert({ id: postId })
       if (context.traits.includes('cards')) await insertCards(page.db!)
-      if (schedule.some(({ kind }) => kindsWithLookups.includes(kind))) await page.db!.put(tickets.key, tickets.first)
+      if (context.traits.includes('diaries')) await page.db!.collections.diary.insertMany(diaryOf('room'))
+      if (this.isWatched || schedule.some(({ kind }) => kindsWithLookups.includes(kind)))
+        await page.db!.put(tickets.key, tickets.first)
       await this.settle()
       if (context.hasPeers) context.link = await page.db!.cluster.share({ via, witness: isWitnessed })
       device.place = this.placeOf(name)
@@ -218,6 +228,7 @@ class Life {
   private async watchScreens(): Promise<never> {
     const { context } = this
     for (;;) {
+      if (this.isWatched) for (const device of this.devices) watch(context, device)
       await context.sleep(lookEveryMs)
       for (const device of this.devices) {
         if (device.state === 'frozen') continue
@@ -226,7 +237,7 @@ class Life {
         const isGivenUp = ({ state, viewer }: Page) =>
           state.type === 'failed' && context.nowMs - viewer.openedMs > patienceMs
         device.hasConflict ||= device.db?.cluster.status().witness === 'lost'
-        if (device.hasConflict && !device.awaitsLink) this.decideConflict(device).catch(context.crash)
+        if (device.hasConflict && device.course.type !== 'awaits link') this.decideConflict(device).catch(context.crash)
         else if (device.pages.some(isGivenUp)) await occupy({ context, device }, 'tries again', () => device.kill())
       }
     }
@@ -342,16 +353,19 @@ class Life {
     const read = async (db: AppDatabase) => ({
       ...(await readRoom(db, context.newest, context.traits)),
       ...(await readItems(db, context.traits)),
+      diary: context.traits.includes('diaries')
+        ? (await db.collections.diary.find({}, { consistency: 'linearizable' })).map(entryOf)
+        : undefined,
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
       cards: context.traits.includes('cards') ? await readCards(db, context.isSerial) : undefined,
     })
-    const { values, jobRuns, items, stocked, wrong, cards } = await (server?.use(read) ??
+    const { values, jobRuns, items, stocked, wrong, cards, diary } = await (server?.use(read) ??
       context.within(60_000, read(devices[0]!.db!)))
     const room = { ...values, ...wrong, ...cards?.wrong }
     for (const { state } of this.pages)
       if (cards !== undefined && state.type === 'open')
         Object.assign(room, await context.within(60_000, state.view.cards!.faultsAtRest(cards.isShared)))
-    context.history.end = { room, items, stocked, jobRuns, screens: this.pages.map(({ screen }) => screen!) }
+    context.history.end = { room, items, stocked, jobRuns, diary, screens: this.pages.map(({ screen }) => screen!) }
   }
 
   /** Waits until nothing is left to do. Returns false, and records why, if that does not happen. */

@@ -1,5 +1,6 @@
 /** A user moves the room to a new link, and brings that link to the other devices. */
 import { decodeLink } from '../../../../src/core-ports/link.ts'
+import { during } from '../course.ts'
 import { type Events, occupy, type Scene } from './scene.ts'
 
 /** Undefined: the user has to try again. A move that a crash has interrupted ends by itself. */
@@ -25,12 +26,12 @@ async function follow(scene: Scene, link: string): Promise<void> {
     device.moveTo({ type: 'link', link })
     const { db } = device
     if (db === undefined || random.chance(0.5)) return device.kill()
-    device.isRejoining = true
-    await context.within(random.pick([50, 500, 40_000]), db.cluster.join(link)).catch(error => {
-      context.failure('call', `the join of ${device.name}`)(error)
-      device.kill()
-    })
-    device.isRejoining = false
+    await during(device, 'rejoins', () =>
+      context.within(random.pick([50, 500, 40_000]), db.cluster.join(link)).catch(error => {
+        context.failure('call', `the join of ${device.name}`)(error)
+        device.kill()
+      }),
+    )
   })
 }
 

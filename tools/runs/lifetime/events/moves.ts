@@ -6,6 +6,7 @@ import { isHarmonyError } from '../../../../src/base/errors.ts'
 import { decodeLink } from '../../../../src/core-ports/link.ts'
 import { createDatabase } from '../../../../src/index.ts'
 import type { Context } from '../context.ts'
+import { during } from '../course.ts'
 import { type OnConflict, openStore } from '../open.ts'
 import { attempt, inTurn, mishapOf, persist } from './attempts.ts'
 import { interrupt } from './connection.ts'
@@ -78,11 +79,11 @@ async function follow(scene: Scene, link: string, movedMs: number): Promise<void
     }
     return ending !== undefined && 'value' in ending
   }
-  device.awaitsLink = true
-  await context.sleep(random.below(forMs))
-  await persist(scene, 'follow the move', attempts => occupy(scene, 'opens the new link', () => step(attempts)))
-  if (!device.isApart) device.moveTo({ type: 'link', link })
-  device.awaitsLink = false
+  await during(device, 'awaits link', async () => {
+    await context.sleep(random.below(forMs))
+    await persist(scene, 'follow the move', attempts => occupy(scene, 'opens the new link', () => step(attempts)))
+    if (!device.isApart) device.moveTo({ type: 'link', link })
+  })
 }
 
 async function moveAndFollow(scene: Scene, force: boolean): Promise<void> {

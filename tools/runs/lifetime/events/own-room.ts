@@ -2,6 +2,7 @@
 import { isHarmonyError } from '../../../../src/base/errors.ts'
 import { decodeLink } from '../../../../src/core-ports/link.ts'
 import { type AppDatabase, sharedNotes } from '../app.ts'
+import { during } from '../course.ts'
 import { Device } from '../device.ts'
 import { via } from '../open.ts'
 import { deviceNames } from '../plan.ts'
@@ -14,7 +15,7 @@ const succeeds = ({ context }: Scene, subject: string, call: Promise<unknown>): 
   context.within(30_000, call).then(() => true, context.failure('call', subject))
 
 /** A page of an older release could not merge what a newer one has migrated. */
-async function updatedDb({ context, device }: Scene): Promise<AppDatabase | undefined> {
+export async function updatedDb({ context, device }: Scene): Promise<AppDatabase | undefined> {
   if (device.db !== undefined && device.pages.every(({ viewer }) => viewer.release === context.newest)) return device.db
   device.release = context.newest
   device.kill()
@@ -45,8 +46,8 @@ async function merge(scene: Scene): Promise<void> {
   await persist(scene, 'merge', attempts => occupy(scene, 'enters the room with a merge', () => step(attempts)))
 }
 
-/** Resolves with whether the device has left. Its waiting edits would commit in the wrong room. */
-async function leave(scene: Scene): Promise<boolean> {
+/** Does the work if the device can leave. Its waiting edits would commit in the wrong room. */
+async function whenAway(scene: Scene, work: () => Promise<void>): Promise<void> {
   const { context, device, devices } = scene
   const isInOrder = ({ db, hasConflict, line }: Device): boolean => {
     const { health, merge, witness = 'ok', clusterId } = db?.cluster.status() ?? {}
@@ -57,15 +58,16 @@ async function leave(scene: Scene): Promise<boolean> {
   const isIdle = () =>
     device.pages.every(page => page.db?.drafts.current && page.waiting.length === 0 && !page.unanswered)
   const isReady = () => isIdle() && devices.every(one => one.isApart || (isInOrder(one) && one.hasShownData))
-  if (device.isApart || !(await context.until(() => device.state === 'free' && isReady(), 15_000))) return false
+  if (device.isApart || !(await context.until(() => device.state === 'free' && isReady(), 15_000))) return
   // `until` has resolved in an earlier turn.
-  if (device.state !== 'free' || !isReady()) return false
-  await occupy(scene, 'leaves the room', async () => {
-    device.moveTo({ type: 'apart' })
-    device.isAway = true
-    await succeeds(scene, 'leave', device.db!.cluster.leave())
+  if (device.state !== 'free' || !isReady()) return
+  await during(device, 'away', async () => {
+    await occupy(scene, 'leaves the room', async () => {
+      device.moveTo({ type: 'apart' })
+      await succeeds(scene, 'leave', device.db!.cluster.leave())
+    })
+    await work()
   })
-  return true
 }
 
 /** A device that could not pass on its vote has to return with it. */
@@ -115,12 +117,16 @@ function deleteLate({ context, device }: Scene, db: AppDatabase): void {
 }
 
 async function leaveAndReturn(scene: Scene): Promise<void> {
-  const { context, device, witness, forMs } = scene
+  const { witness } = scene
   // A copy would lose its place, too. The others must keep a copy of the room, and its votes.
   const losesWitness = planHas(scene, ['witness-put-back', 'witness-wiped', 'witness-move'])
   const mayLoseStores = planHas(scene, ['eviction', 'device-restored'])
   if (planHas(scene, ['device-copied']) || (mayLoseStores && (witness === undefined || losesWitness))) return
-  if (!(await leave(scene))) return
+  await whenAway(scene, () => shareAndReturn(scene))
+}
+
+async function shareAndReturn(scene: Scene): Promise<void> {
+  const { context, device, forMs } = scene
   if (await othersCanWrite(scene)) {
     await occupy(scene, 'shares its copy', () => shareAndClearOut(scene))
     await type(scene)
@@ -132,7 +138,6 @@ async function leaveAndReturn(scene: Scene): Promise<void> {
   await context.until(() => isBack(), 600_000)
   // Its screens follow in the next frames.
   await context.sleep(1000)
-  device.isAway = false
 }
 
 export const ownRoomEvents = {

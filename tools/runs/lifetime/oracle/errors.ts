@@ -14,6 +14,7 @@ const ofGuests: readonly Excuse[] = [...ofUsers, 'older schema', 'guest without 
 const excusesOfFailure: Record<Failure['of'], readonly Excuse[]> = {
   page: ofUsers,
   call: ofDevices,
+  export: [...ofDevices, 'expired export'],
   host: ofHosts,
   restore: [...ofHosts, 'refused restore'],
   backup: ['fenced backup'],

@@ -141,7 +141,7 @@ export const excuses = {
   },
   'discarded data': {
     codes: [],
-    events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped', 'move-forced'],
+    events: ['device-restored', 'recover', 'witness-put-back', 'witness-wiped', 'move-forced', 'newcomer'],
     sentence: "`onConflict: 'discard-local'` deletes the device's data.",
   },
   'outdated page': {
@@ -234,6 +234,11 @@ export const excuses = {
     codes: [],
     events: ['large-import'],
     sentence: 'If a witness fills up during that exchange, no device can read until the witness has space again.',
+  },
+  'expired export': {
+    codes: ['SNAPSHOT_TOO_OLD'],
+    events: [],
+    sentence: 'An export fails if its snapshot expires, as when a join or a merge replaces the data.',
   },
   'fenced backup': {
     codes: ['LOCKED'],

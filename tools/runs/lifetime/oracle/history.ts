@@ -112,7 +112,7 @@ export interface Delay {
 /** An error that a user or the operator has got, other than the refusal of a draft. */
 export interface Failure {
   /** `page`: an opening or an edit. `call`: any other call of a device. */
-  readonly of: 'page' | 'call' | 'host' | 'restore' | 'backup'
+  readonly of: 'page' | 'export' | 'call' | 'host' | 'restore' | 'backup'
   readonly code: string
   readonly text: string
   readonly edit?: Edit | undefined
@@ -146,6 +146,64 @@ export interface Lookup {
   readonly isFound: boolean
 }
 
+/** An export that has succeeded. */
+export interface Backup {
+  readonly viewer: Viewer
+  readonly call: string
+  readonly madeMs: number
+  readonly atMs: number
+  /** The ids of the notes on the screen when it began. */
+  readonly shown: readonly string[]
+  /** Its documents, as `collection/id`. */
+  readonly has: readonly string[]
+  /** It has asked for `linearizable`, so it may lack what a merge has yet to add. */
+  readonly isOfRoom: boolean
+  /** The status named a room before and after it. */
+  readonly isInRoom: boolean
+  /** Its device may still have data that are not the room's. */
+  readonly hasOwnData: boolean
+}
+
+/** A page has reported `ok`. The answer is that of a local read for what every copy has. */
+export interface Report {
+  readonly viewer: Viewer
+  readonly atMs: number
+  readonly answer: 'found' | 'nothing' | 'no answer'
+}
+
+/** Of the diary. */
+export interface Entry {
+  readonly id: string
+  readonly author: 'room' | 'newcomer'
+  /** Of its edit, or 0. */
+  readonly mark: number
+}
+
+export interface DiaryEdit {
+  readonly type: 'update' | 'delete'
+  readonly seen: Entry
+  readonly mark: number
+  isKept: boolean
+}
+
+/** A new device, and what its user has done during its join. */
+export interface Newcomer {
+  readonly device: string
+  readonly way: 'empty' | 'merge' | 'discard-local'
+  /** The ids that both diaries have, and those that only one has. */
+  readonly days: readonly string[]
+  readonly albums: Readonly<Record<Entry['author'], readonly string[]>>
+  /** When its app first asked to join. */
+  fromMs: number
+  /** From then on, a join may have failed and left the room. */
+  givenUpMs?: number
+  readonly edits: DiaryEdit[]
+  /** The transactions that have counted a ticket, and whether they have found the counter. */
+  readonly tickets: { readonly isFound: boolean; readonly atMs: number }[]
+  /** The ids of the entries whose direct insert has succeeded. */
+  readonly written: string[]
+}
+
 /** Storage was wiped or put back, so what happened in this time may be gone. */
 export interface Loss {
   readonly fromMs: number
@@ -177,6 +235,7 @@ export interface End {
   readonly screens: readonly Screen[]
   /** How often the job of an order has run, unless that is once. */
   readonly jobRuns: Values
+  readonly diary?: readonly Entry[] | undefined
 }
 
 export class History {
@@ -196,6 +255,9 @@ export class History {
   readonly edits: Edit[] = []
   readonly screens: Screen[] = []
   readonly lookups: Lookup[] = []
+  readonly backups: Backup[] = []
+  readonly reports: Report[] = []
+  newcomer: Newcomer | undefined
   readonly losses: Loss[] = []
   /** The ids of the notes that a user has deleted in a room of their own. */
   readonly deletedElsewhere = new Set<string>()

@@ -21,6 +21,7 @@ import {
   type Viewer,
 } from './history.ts'
 import { ItemJudge, type Standing } from './items.ts'
+import { faultsOfJoins } from './joins.ts'
 import { faultOfLedger, syncMs } from './ledger.ts'
 import { faultsOfAnswers, faultsOfMerges } from './presence.ts'
 
@@ -83,6 +84,7 @@ export class Judge implements Standing {
     }
     for (const fault of faultsOfAnswers(this.history, this.allowance)) yield `No deletion on doubt: ${fault}`
     if (end !== undefined) for (const fault of faultsOfMerges(this.history, this, end)) yield `Intent: ${fault}`
+    yield* faultsOfJoins(this.history, this, this.allowance)
     const disorder = faultOfLedger(this.history, this.allowance)
     if (disorder !== undefined) yield `Strict serializability: ${disorder}`
     for (const what of stuck) yield `Progress: ${what}`
