@@ -228,8 +228,10 @@ export class Page {
     const keepsValues =
       hasShown(one => one.viewer === viewer && typeof one.shown !== 'string') && this.device.course.type !== 'rejoins'
     if (isEmptied && !keepsValues) return 'discarded data'
-    const { health, guest } = this.db?.cluster.status() ?? {}
-    if (health !== 'ok' || guest !== undefined || hasNotes(shown)) return undefined
+    const { health, leader, guest } = this.db?.cluster.status() ?? {}
+    // A peer that has found its leader is `electing` until it has the room's data.
+    const hasLeader = health === 'ok' || (health === 'electing' && leader !== undefined)
+    if (!hasLeader || guest !== undefined || hasNotes(shown)) return undefined
     return hasShown(one => one.viewer.store === viewer.store && hasNotes(one.shown)) ? undefined : 'first download'
   }
 
