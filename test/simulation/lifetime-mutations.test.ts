@@ -192,6 +192,22 @@ const breaches: readonly Breach[] = [
     file: 'src/cluster/clients/reads.ts',
     edits: [['this.gathering.push({ deadlineMs: this.host.clock.now() + timeoutMs, done })', 'done(undefined)']],
   },
+  {
+    promise: 'Agreement',
+    fault: 'a newcomer reports the health of its own cluster',
+    likely: 'edits-during-a-merge.json',
+    needs: ['newcomer'],
+    file: 'src/peer-core/cluster-status.ts',
+    edits: [['if (!lacksRoom) return summary', 'return summary']],
+  },
+  {
+    promise: 'Intent',
+    fault: 'a draft on dropped data runs in the room',
+    likely: 'edits-during-discard.json',
+    needs: ['newcomer'],
+    file: 'src/drafts/send/peer-channel.ts',
+    edits: [['if (isForeign) assertNotDropped(call, status)', '']],
+  },
 ]
 
 /** The same in a deep run, whose few new seeds might lack what a breach needs. */

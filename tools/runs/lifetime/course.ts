@@ -1,6 +1,6 @@
 /** Where a device stands with its room, as far as its user has brought that about. */
 
-/** `enters`: it brings data of its own to a room by link, and was not yet seen among its members. */
+/** `enters`: it brings its own data to a room by link, and was not yet seen among the members. */
 type Footing = 'stays' | 'enters'
 
 /**
