@@ -21,7 +21,8 @@ export const withFooting = (course: Course, footing: Footing): Course =>
 
 /** A rejoin amid another change is a part of that one, and does not end it. */
 export async function during<T>(device: { course: Course }, type: Change, work: () => Promise<T>): Promise<T> {
-  if (type !== 'rejoins' || !isChanging(device.course)) device.course = { type, before: footingOf(device.course) }
+  if (type === 'rejoins' && isChanging(device.course)) return work()
+  device.course = { type, before: footingOf(device.course) }
   const result = await work()
   if (device.course.type === type) device.course = { type: footingOf(device.course) }
   return result

@@ -152,6 +152,6 @@ export const ownRoomEvents = {
     await context.sleep(500)
     await type(own)
     await context.sleep(forMs / 4)
-    await inTurn(own, () => merge(own))
+    await inTurn(own, () => during(own.device, 'rejoins', () => merge(own)))
   },
 } satisfies Events

@@ -13,8 +13,7 @@ export function* faultsOfJoins(history: History, standing: Standing, allowance: 
   for (const backup of backups) {
     const lack = lackOfNotes(history, standing, backup) ?? lackOfDiary(newcomer, backup)
     if (lack === undefined) continue
-    // A join that is given up after it has dropped the data leaves an empty database.
-    if (!backup.isInRoom && history.discarding.has(backup.viewer.device) && allowance.allows('discarded data')) continue
+    if (mayBeEmptied(history, backup) && allowance.allows('discarded data')) continue
     yield `Restore: ${at(backup.madeMs)}, ${backup.call} succeeds, but lacks ${lack}`
     break
   }
@@ -27,6 +26,16 @@ export function* faultsOfJoins(history: History, standing: Standing, allowance: 
   if (ticket !== undefined)
     yield `Strict serializability: ${at(ticket.atMs)}, ${newcomer.device} gives out a ticket without the room's counter`
   if (end?.diary !== undefined) for (const fault of faultsOfDiary(newcomer, end.diary)) yield `Intent: ${fault}`
+}
+
+/**
+ * A join that is given up after it has dropped the data leaves an empty database. What its user
+ * writes there are the device's own data, until the next join drops them.
+ */
+function mayBeEmptied({ discarding, newcomer }: History, { viewer, isInRoom, has, atMs }: Backup): boolean {
+  if (!discarding.has(viewer.device)) return false
+  const isGivenUp = newcomer?.device === viewer.device && (newcomer.givenUpMs ?? Number.POSITIVE_INFINITY) <= atMs
+  return !isInRoom || (isGivenUp && !has.includes('notes/a'))
 }
 
 function lackOfNotes({ edits, deletedElsewhere }: History, standing: Standing, backup: Backup): string | undefined {
