@@ -83,7 +83,8 @@ async function tryJoin(scene: Scene, newcomer: Newcomer, attempts: number): Prom
   device.onConflict = isFirst ? undefined : newcomer.way === 'merge' ? 'merge' : 'discard-local'
   const { onConflict } = device
   if (onConflict === 'discard-local') context.history.discarding.add(device.name)
-  if (attempts > 0 && db.cluster.status().room === decodeLink(link).room) return true
+  const isUnderWay = newcomer.givenUpMs === undefined && db.cluster.status().room === decodeLink(link).room
+  if (isUnderWay) return true
   const opensLink = random.chance(0.3)
   if (opensLink) await device.close()
   newcomer.fromMs = Math.min(newcomer.fromMs, context.nowMs)
@@ -115,7 +116,9 @@ async function join(scene: Scene, newcomer: Newcomer): Promise<void> {
   await context.sleep(1500)
   await persist(scene, 'join', async attempts => {
     const isOnItsWay = await occupy(scene, `joins (${newcomer.way})`, () => tryJoin(scene, newcomer, attempts))
-    if (isOnItsWay) await context.until(() => isIn() || isOutdated(), 120_000)
+    // A cancelled call rejects at once, and the device may look well until it has left.
+    if (!isOnItsWay) return false
+    await context.until(() => isIn() || isOutdated(), 120_000)
     return isIn()
   })
   isOver = true
