@@ -12,3 +12,7 @@ export const successorId = (former: ClusterId, randomId: string): ClusterId =>
 /** False for a recovery by releases up to 0.3. */
 export const isSuccessor = (cluster: ClusterId, former: ClusterId): boolean =>
   cluster !== former && cluster.endsWith(former.slice(0, digits))
+
+/** They are the same, one has replaced the other, or both have replaced a third. */
+export const areRelated = (one: ClusterId, other: ClusterId): boolean =>
+  isSuccessor(one, other) || isSuccessor(other, one) || one.endsWith(other.slice(-digits))

@@ -148,6 +148,23 @@ describe('discard-local', () => {
     expect([await w.room(), w.listed()]).toEqual(['a=edit b=edit c=edit e=shout', ''])
   })
 
+  test.each([false, true])('keeps the edits of a device that returns from a copy; moved: %s', async isMoved => {
+    const { cluster, laptop, phone, link, show, edit, room, listed } = await world('copy')
+    await cluster.run(phone.db.cluster.join(link, { onConflict: 'discard-local' }))
+    await cluster.run(phone.db.cluster.leave())
+    await cluster.run(phone.db.cluster.share({ via }))
+    await cluster.run(phone.db.cluster.leave())
+    await show()
+    const present = isMoved ? await cluster.run(laptop.db.cluster.move()) : link
+    cluster.isolate('phone')
+    const joining = phone.db.cluster.join(present, { onConflict: 'discard-local' })
+    await cluster.advance(500)
+    await edit()
+    cluster.heal()
+    await cluster.run(joining)
+    expect([await room(), listed()]).toEqual(['a=edit b=edit c=edit e=shout', ''])
+  })
+
   test.each([false, true])(
     'empties the screen at the drop, which goes on to show drafts; cancel: %s',
     async cancels => {

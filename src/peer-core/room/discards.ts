@@ -7,7 +7,7 @@ import type { ClusterId } from '../../base/ids.ts'
 import type { RoomHash } from '../../cluster/life/home.ts'
 import { formerOf } from '../../core-ports/link.ts'
 import type { CoreJoin, DraftRooms } from '../../core-ports/ports.ts'
-import { isSuccessor } from '../../peer-files/lineage.ts'
+import { areRelated } from '../../peer-files/lineage.ts'
 import type { Discard } from './link-file.ts'
 import type { View } from './machine.ts'
 
@@ -38,9 +38,7 @@ export function droppedIn(
   view: View,
 ): readonly string[] {
   const isLeft = (from: RoomHash | undefined) => from === undefined || left.some(({ room }) => room === from)
-  const isInherited = (cluster: string): boolean =>
-    cluster === view.cluster ||
-    isSuccessor(view.cluster as ClusterId, cluster as ClusterId) ||
-    formerOf(link).some(one => one.cluster === cluster)
-  return discards.flatMap(({ cluster, from }) => (isLeft(from) && !isInherited(cluster) ? cluster : []))
+  const present = [view.cluster, ...formerOf(link).map(({ cluster }) => cluster)] as ClusterId[]
+  const isRelated = (cluster: string): boolean => present.some(one => areRelated(one, cluster as ClusterId))
+  return discards.flatMap(({ cluster, from }) => (isLeft(from) && !isRelated(cluster) ? cluster : []))
 }
