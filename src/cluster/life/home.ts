@@ -14,21 +14,26 @@ export type RoomHash = number
 export interface KnownHome {
   readonly standing: 'asked' | 'member' | 'left'
   readonly room: RoomHash
+  /** The peer has left before its admission. Releases up to 0.6 see only that it has left. */
+  readonly isPartial?: true
 }
 
 /** Stores of release 0.1 have no home, even if they are members. */
-export type Home = KnownHome | { readonly standing: 'none'; readonly room?: undefined }
+export type Home = KnownHome | { readonly standing: 'none'; readonly room?: undefined; readonly isPartial?: undefined }
 
 const bitsOf = { asked: 0, member: 2, left: 3 } as const
+const partialBits = 1
 const hashIn = (bits: number): RoomHash => (bits & ~3) >>> 0
 
 /** The same for all Unicode forms of the room's name. */
 export const roomHash = (name: string): RoomHash => hashIn(viewOf(hashRoom(name.normalize())).getUint32(0))
 
-export const encodeHome = ({ standing, room }: KnownHome): number => room + bitsOf[standing]
+export const encodeHome = ({ standing, room, isPartial }: KnownHome): number =>
+  room + (isPartial ? partialBits : bitsOf[standing])
 
 export function decodeHome(bits: number): Home {
   if (bits === 0) return { standing: 'none' }
+  if ((bits & 3) === partialBits) return { standing: 'left', room: hashIn(bits), isPartial: true }
   return { standing: bits & 1 ? 'left' : bits & 2 ? 'member' : 'asked', room: hashIn(bits) }
 }
 

@@ -592,13 +592,14 @@ const withOptions = (desired: DesiredRoom, options: Partial<PeerJoin>): DesiredR
 /** Starts to record that the peer has left `room`. False if it is no member there. */
 function recordLeave(machine: Machine, desiredRoom: RoomHash | undefined, next: Outside | Paused): boolean {
   const { home } = machine.view
-  const { hasOtherMembers } = machine.view.membership
+  const { hasOtherMembers, inConfiguration } = machine.view.membership
   const room = desiredRoom ?? home.room
   if (room === undefined || home.standing === 'left' || isElsewhere(home, room)) return false
   // LIFE10
   if (home.standing !== 'member' && !hasOtherMembers) return false
   if (hasOtherMembers) machine.effects.push({ type: 'failRequests' })
-  go(machine, { type: 'recording', home: { standing: 'left', room }, next })
+  const isPartial = home.standing === 'asked' && !inConfiguration
+  go(machine, { type: 'recording', home: { standing: 'left', room, ...(isPartial && { isPartial }) }, next })
   return true
 }
 

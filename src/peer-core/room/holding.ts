@@ -29,8 +29,11 @@ export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstr
   }
   const join = stay ?? coming
   const hasHome = home.standing === 'member' || home.standing === 'left'
+  // To another room, the part that a device has left with counts as data.
+  const hasPart = home.isPartial === true && (join === undefined || !isElsewhere(home, roomHash(join.room)))
   // The store is that of the room's cluster, and has at most a part of its data.
-  if (!isAdmitted && (home.standing === 'asked' || (!hasData && (stay !== undefined || !hasHome)))) return 'nothing'
+  if (!isAdmitted && (home.standing === 'asked' || hasPart || (!hasData && (stay !== undefined || !hasHome))))
+    return 'nothing'
   const settled = hasHome || hasOtherMembers ? 'room' : 'own'
   if (join !== undefined) {
     const room = roomHash(join.room)

@@ -63,8 +63,8 @@ export function draftRooms(
 ): DraftRooms {
   const { stay } = view
   const isSought = standsIn(holding)
-  // An emptied store has the data of no room.
-  const own = stay === undefined && isSought ? undefined : roomOfData(passages, view)
+  // An emptied store has the data of no room, unless a part of a download has arrived.
+  const own = stay === undefined && isSought && !view.home.isPartial ? undefined : roomOfData(passages, view)
   const sought = stay === undefined ? own : roomHash(stay.room)
   // On the way to another room, the user edits the former data, unless the app has given them up.
   const current = isSought || stay?.onConflict === 'discard-local' ? sought : (own ?? sought)
