@@ -49,10 +49,6 @@ export const collectionName = (collection: MergeBatch['collection']): string =>
 export const listedIn = (catalog: Uint8Array | undefined): readonly Listed[] =>
   catalog === undefined ? [] : (unwrap(decodeValue(catalog)) as { collections: readonly Listed[] }).collections
 
-/** Without the rows of indexes and totals. */
-export const documentRangesIn = (catalog: Uint8Array | undefined): readonly ByteRange[] =>
-  listedIn(catalog).map(({ number }) => rowsOf(number))
-
 /** As `prefixOfRows`, by name. Undefined: this catalog has no such collection. */
 export function prefixIn(catalog: Uint8Array | undefined, name: string): Uint8Array | undefined {
   if (name === '') return none

@@ -5,13 +5,12 @@
  * tells nothing of a mutator, or of a document that was not read. So while a join may discard the
  * data, the drafts also run on them, and each one that changes a stored row notes that in its base.
  */
-import { isInRange } from '../../base/bytes.ts'
 import { catalogRow, isUsers } from '../../core-ports/backup-rows.ts'
 import { historyIn, historyShownBy } from '../../core-ports/conflicts.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
-import { documentRangesIn } from '../../core-ports/own-batches.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { Backend, StatusSnapshot } from '../../core-ports/ports.ts'
+import type { CollectionLayer } from '../../database/collection-layer.ts'
 import { type Sight, sightOf } from '../format/draft-id.ts'
 import type { Call } from '../life/call.ts'
 import type { Target } from '../life/state.ts'
@@ -21,10 +20,13 @@ import { Passes } from './passes.ts'
 
 const local = { ...readOptions({ consistency: 'local', timeoutMs: 1000 }), isLive: true }
 
+type LayoutOf = CollectionLayer<unknown>['layoutOf'] | undefined
+
 export class Sights {
   private readonly core: Backend
   private readonly documents: DeviceDocuments
   private readonly host: PreviewHost
+  private readonly layoutOf: LayoutOf
   /** Undefined for the user of a host. */
   private status: StatusSnapshot | undefined
   private isDiscarding = false
@@ -33,10 +35,11 @@ export class Sights {
   // If the data are gone already, the ids of the drafts are all that is known.
   readonly checks = new Passes<Call>(calls => this.check(calls).catch(() => {}))
 
-  constructor(core: Backend, documents: DeviceDocuments, host: PreviewHost) {
+  constructor(core: Backend, documents: DeviceDocuments, host: PreviewHost, layoutOf: LayoutOf) {
     this.core = core
     this.documents = documents
     this.host = host
+    this.layoutOf = layoutOf
   }
 
   /** @param displayed The name of the snapshot that live results show, if there are any. */
@@ -76,8 +79,9 @@ export class Sights {
       if (![...calls].some(isOpen)) return
       const read = async (keys: readonly Uint8Array[]) =>
         rawRows(await core.getMany(keys, inState(local, snapshot.name)))
-      const ranges = documentRangesIn((await read([catalogRow]))[0]?.value)
-      const isData = (key: Uint8Array): boolean => isUsers(key) || ranges.some(range => isInRange(key, range))
+      const [catalog] = await read([catalogRow])
+      const layout = catalog && this.layoutOf?.(catalog.value)
+      const isData = (key: Uint8Array): boolean => isUsers(key) || layout?.isDocument(key) === true
       this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
       for (const { call, ops } of this.latest.writes) {
         if (!isOpen(call) || !(await read(ops.map(({ key }) => key).filter(isData))).some(Boolean)) continue
