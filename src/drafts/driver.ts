@@ -99,7 +99,7 @@ export class DraftDriver implements SentDrafts {
   private readonly holdups: Holdups
   private readonly ids: ShownIds
   private readonly bases: Bases
-  private readonly sights: Sights
+  readonly sights: Sights
   private readonly callHost: CallHost
   private readonly previewHost: PreviewHost
   private readonly timers = new Set<Cancel>()

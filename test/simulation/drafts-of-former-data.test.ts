@@ -119,6 +119,37 @@ describe('discard-local', () => {
     expect([await w.room(), w.listed()]).toEqual([`${untouched} x=shout y=edit z=edit`, ''])
   })
 
+  test('refuses a mutator that follows the drop on the former screen, unless its document is new', async () => {
+    let screen = (): string => ''
+    const w = await seeking('late', async ({ show }) => {
+      screen = await show()
+    })
+    const { mutate } = w.phone.db
+    mutate.add!('x')
+    w.cluster.heal()
+    await w.untilDropped()
+    expect(screen()).toContain('a=phone')
+    mutate.shout!('a')
+    mutate.add!('y')
+    for (const id of ['x', 'y']) mutate.shout!(id)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    expect([await w.room(), w.listed()]).toEqual([`${untouched} x=shout y=shout`, 'ABSENT'])
+  })
+
+  test('takes the edits of documents that only the room has', async () => {
+    const theirs = ['x', 'y'].map(id => ({ id, text: 'laptop' }))
+    const w = await seeking('known', ({ cluster, laptop }) =>
+      cluster.run(laptop.db.collections.notes.insertMany(theirs)),
+    )
+    w.phone.db.draft.notes.update('x', { text: 'edit' })
+    w.phone.db.mutate.shout!('y')
+    await w.cluster.advance(100)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    expect([await w.room(), w.listed()]).toEqual([`${untouched} x=edit y=shout`, ''])
+  })
+
   test('takes an edit that follows the join at once', async () => {
     const w = await seeking('at once', ({ show }) => show())
     w.cluster.heal()

@@ -206,7 +206,7 @@ const breaches: readonly Breach[] = [
     likely: 'edits-during-discard.json',
     needs: ['newcomer'],
     file: 'src/drafts/send/peer-channel.ts',
-    edits: [['if (isForeign) assertNotDropped(call, status)', '']],
+    edits: [['if (isOnDropped) assertNotDropped(call)', '']],
   },
 ]
 

@@ -32,7 +32,7 @@ export interface KeptBase {
   readonly mutated?: readonly string[] | undefined
   /** Whether `mutated` is empty. Release 0.6 knows only this. */
   readonly isUnmutated?: boolean | undefined
-  /** The draft changes a row that its device had stored before `discard-local` (D40). */
+  /** Whether the draft changes a row that was stored before `discard-local`, if known (D40). */
   readonly isOnStored?: boolean
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]

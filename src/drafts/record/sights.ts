@@ -30,6 +30,8 @@ export class Sights {
   /** Undefined for the user of a host. */
   private status: StatusSnapshot | undefined
   private isDiscarding = false
+  /** The rows that drafts on dropped data have written in the room, as `keyText`. */
+  readonly drafted = new Set<string>()
   /** The preview of the last pass. The next one builds on it. */
   private latest: Preview | undefined
   // If the data are gone already, the ids of the drafts are all that is known.
@@ -67,6 +69,12 @@ export class Sights {
     for (const call of this.host.state.undecided.all) this.onListed(call)
   }
 
+  /** Tells the app's keys and documents from the rows of indexes and totals. */
+  dataIn(catalog: Uint8Array | undefined): (key: Uint8Array) => boolean {
+    const layout = catalog && this.layoutOf?.(catalog)
+    return key => isUsers(key) || layout?.isDocument(key) === true
+  }
+
   private async check(calls: ReadonlySet<Call>): Promise<void> {
     const { core, host } = this
     const snapshot = await core.snapshot(local)
@@ -79,13 +87,14 @@ export class Sights {
       if (![...calls].some(isOpen)) return
       const read = async (keys: readonly Uint8Array[]) =>
         rawRows(await core.getMany(keys, inState(local, snapshot.name)))
-      const [catalog] = await read([catalogRow])
-      const layout = catalog && this.layoutOf?.(catalog.value)
-      const isData = (key: Uint8Array): boolean => isUsers(key) || layout?.isDocument(key) === true
       this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
-      for (const { call, ops } of this.latest.writes) {
-        if (!isOpen(call) || !(await read(ops.map(({ key }) => key).filter(isData))).some(Boolean)) continue
-        call.defaults.base = { ...call.defaults.base, isOnStored: true }
+      // This fails if the data have gone during the preview, which then proves nothing.
+      const isData = this.dataIn((await read([catalogRow]))[0]?.value)
+      const written = new Map(this.latest.writes.map(({ call, ops }) => [call, ops.map(({ key }) => key)]))
+      for (const call of [...calls].filter(isOpen)) {
+        const isOnStored = (await read(written.get(call)?.filter(isData) ?? [])).some(Boolean)
+        if (!isOnStored && !call.isOfApp) continue
+        call.defaults.base = { ...call.defaults.base, isOnStored }
         if (!call.isDecided) void host.saveDefaults(call)
       }
     } finally {

@@ -6,6 +6,8 @@
  *      unrelated database. `../record/sights.ts` marks it while the document is still there.
  */
 import { HarmonyError } from '../../base/errors.ts'
+import { keyText } from '../../base/key-map.ts'
+import { catalogRow } from '../../core-ports/backup-rows.ts'
 import { historyIn } from '../../core-ports/conflicts.ts'
 import { verdictRow } from '../../core-ports/merge-verdicts.ts'
 import { readDefaults } from '../../core-ports/options.ts'
@@ -16,6 +18,12 @@ import { roomDigitsOf, sightOf } from '../format/draft-id.ts'
 import type { Call } from '../life/call.ts'
 
 const keysAtOnce = 1000
+
+/** See `../record/sights.ts`. */
+export interface DroppedRows {
+  readonly drafted: Set<string>
+  dataIn(catalog: Uint8Array | undefined): (key: Uint8Array) => boolean
+}
 
 /**
  * Whether the draft was made on another cluster than the present one and its predecessor. A draft
@@ -28,12 +36,33 @@ export function isOfOtherData({ id }: Call, status: StatusSnapshot): boolean {
   return room !== '' && room !== status.draftRooms?.current?.toString(16)
 }
 
-/** @throws ABSENT, which refuses the draft. */
-export function assertNotDropped({ id, defaults }: Call, { draftData }: StatusSnapshot): void {
-  const sight = sightOf(id)
-  if (sight === undefined || !(sight.hasDocument || defaults.base.isOnStored)) return
-  if (!draftData?.dropped.some(cluster => historyIn(cluster) === sight.history)) return
-  throw new HarmonyError('ABSENT', "it changes data of this device that a join with 'discard-local' has deleted")
+export function isOfDropped({ id }: Call, { draftData }: StatusSnapshot): boolean {
+  const history = sightOf(id)?.history
+  return draftData?.dropped.some(cluster => historyIn(cluster) === history) === true
+}
+
+const dropped = (): HarmonyError =>
+  new HarmonyError('ABSENT', "it changes data of this device that a join with 'discard-local' has deleted")
+
+/** For a draft that was made on dropped data. @throws ABSENT, which refuses the draft. */
+export function assertNotDropped({ id, defaults }: Call): void {
+  if (sightOf(id)!.hasDocument || defaults.base.isOnStored) throw dropped()
+}
+
+/**
+ * A screen shows dropped data for a moment longer, and a mutator of that time has never run on
+ * them. Of the room's rows, its user has seen only those that the drafts before it have written.
+ * Call it after each draft that was made on dropped data.
+ * @throws As `assertNoVerdict`.
+ */
+export async function assertNoUnseenRow(tx: CoreTransaction, call: Call, sights: DroppedRows): Promise<void> {
+  const { drafted } = sights
+  const keys = tx.writes.ops.map(({ key }) => key).filter(key => !drafted.has(keyText(key)))
+  if (call.isOfApp && call.defaults.base.isOnStored === undefined) {
+    const [catalog] = rawRows(await tx.reads.unrecorded([catalogRow], readDefaults))
+    if (await hasAny(tx, keys.filter(sights.dataIn(catalog?.value)))) throw dropped()
+  }
+  for (const key of keys) drafted.add(keyText(key))
 }
 
 /**
@@ -43,11 +72,17 @@ export function assertNotDropped({ id, defaults }: Call, { draftData }: StatusSn
  */
 export async function assertNoVerdict(tx: CoreTransaction, { cluster }: StatusSnapshot, checked: Set<object>) {
   const ops = tx.writes.ops.filter(op => !checked.has(op))
-  for (let at = 0; at < ops.length; at += keysAtOnce) {
-    const rows = ops.slice(at, at + keysAtOnce).map(({ key }) => verdictRow(cluster, key))
-    if (!rawRows(await tx.reads.unrecorded(rows, readDefaults)).some(Boolean)) continue
+  const rows = ops.map(({ key }) => verdictRow(cluster, key))
+  if (await hasAny(tx, rows)) {
     const reason = "it changes this device's version of a document, and the room has kept its own in a merge"
     throw new HarmonyError('ABSENT', reason)
   }
   for (const op of ops) checked.add(op)
+}
+
+/** Whether one of these rows was stored before the transaction. */
+async function hasAny(tx: CoreTransaction, keys: readonly Uint8Array[]): Promise<boolean> {
+  for (let at = 0; at < keys.length; at += keysAtOnce)
+    if (rawRows(await tx.reads.unrecorded(keys.slice(at, at + keysAtOnce), readDefaults)).some(Boolean)) return true
+  return false
 }

@@ -30,7 +30,7 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
-import { assertNotDropped, assertNoVerdict, isOfOtherData } from './own-data.ts'
+import { assertNotDropped, assertNoUnseenRow, assertNoVerdict, isOfDropped, isOfOtherData } from './own-data.ts'
 import { assertOwnRoom } from './own-room.ts'
 import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
@@ -51,7 +51,7 @@ interface PeerOptions {
   readonly core: Pick<Backend, 'clock' | 'statusSnapshot'> & Uploading
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
-  readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf'>
+  readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf' | 'sights'>
 }
 
 /** One run of the function of a transaction. */
@@ -183,12 +183,14 @@ export class PeerChannel implements DraftChannel {
       const call = this.callOf(draft)
       const { claim, inContext } = call
       const isForeign = isOfOtherData(call, status)
-      if (isForeign) assertNotDropped(call, status)
+      const isOnDropped = isForeign && isOfDropped(call, status)
+      if (isOnDropped) assertNotDropped(call)
       const creator = claim && this.options.life.state.drafts.get(claim.creator)?.stored
       // D30: the outcomes of the drafts so far refuse it.
       if (creator && isDisplaced(claim, attempt.inserted.get(creator.serial))) break
       await inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
       if (isForeign) await assertNoVerdict(tx, status, checked)
+      if (isOnDropped) await assertNoUnseenRow(tx, call, this.options.life.sights)
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break
