@@ -48,7 +48,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Screen',
     fault: 'a committed draft runs again',
-    likely: 'photos-on-narrow-lines.json',
+    likely: 'draft-sent-again.json',
     needs: ['link', 'narrow-line', 'power-failure'],
     file: 'src/drafts/send/executed-watermark.ts',
     edits: [['return { found,', 'return { found: { serial: 0 },']],
