@@ -14,11 +14,15 @@ import { systemRows } from '../raft-group/system-rows.ts'
 
 const digestBytes = 16
 
-/** @param key Of the row that the room has kept, in the database itself. */
+/**
+ * @param space As `SpaceRef.name`. The verdicts of all spaces are in the database itself.
+ * @param key Of the row that the room has kept.
+ */
 export function verdictRow(
   { self, clusterId }: Pick<ClusterStatus, 'self' | 'clusterId'>,
+  space: string,
   key: Uint8Array,
 ): Uint8Array {
-  const digest = sha256(new ByteWriter().text(self).text(clusterId).raw(key).finish())
+  const digest = sha256(new ByteWriter().text(self).text(clusterId).text(space).raw(key).finish())
   return concatBytes(systemRows.mergeWatermarks.from, digest.subarray(0, digestBytes))
 }

@@ -399,6 +399,8 @@ export interface Screen {
     version: string,
     untilMs: number,
   ): Promise<void> | undefined
+  /** Likewise for the history of this snapshot. Versions of two histories do not compare. */
+  showsHistoryOf?(snapshot: string, untilMs: number): Promise<void>
 }
 
 /** Where reads and watches go: a peer, a host or a replica. */

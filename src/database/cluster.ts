@@ -41,6 +41,7 @@ import { inviteGuest, revokeGuest } from './guest-access.ts'
 import { Handle } from './handle.ts'
 import { Joins } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'
+import { untilOnScreen } from './live-query-registry.ts'
 import type { Merges } from './merge/merges.ts'
 
 export class ClusterFacade extends Handle implements Cluster {
@@ -109,6 +110,8 @@ export class ClusterFacade extends Handle implements Cluster {
     const given = typeof first === 'string' ? { ...optionsOf(second, linkNames), link: first } : first
     await this.joins.join(given, false)
     if (given.onConflict === 'merge') return this.merges?.finished()
+    // D40 refuses the edits on a screen with dropped data. The join has succeeded either way.
+    if (given.onConflict === 'discard-local' && this.core.context.screen) await untilOnScreen(this.core).catch(() => {})
     // SEAL7. Until that merge ends, the screen has the former data.
     const isFollowing = formerOf(coreJoin(given).link).length > 0 && this.core.statusSnapshot().cluster.health === 'ok'
     if (isFollowing) await this.merges?.finished()

@@ -8,7 +8,7 @@ import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
 import { encodeValue } from '../core-ports/encoding/value-encode.ts'
-import { invalid, isArray, shown } from '../core-ports/options.ts'
+import { invalid, isArray, readOptions, shown } from '../core-ports/options.ts'
 import type { CoreSnapshot, CoreWrite, Data, Screen } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { roughOps } from '../raft-group/additions/addition.ts'
@@ -113,6 +113,16 @@ export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unk
 /** As `LivePage.shows`, for a commit with unknown changes. `untilMs` is by `timeoutClock`. */
 export const untilShown = (core: Data, version: string, untilMs: number): Promise<void> | undefined =>
   core.context.screen?.shows(undefined, version, untilMs)
+
+/** Waits until live results show the present data, after a join has replaced them. */
+export async function untilOnScreen(core: Data): Promise<void> {
+  const local = readOptions({ consistency: 'local' })
+  const { name, version } = await core.snapshot(local)
+  core.release(name)
+  const untilMs = timeoutClock(core.clock).now() + local.timeoutMs
+  await core.context.screen?.showsHistoryOf?.(name, untilMs)
+  await untilShown(core, version, untilMs)
+}
 
 const loadAgainMs = 5000
 

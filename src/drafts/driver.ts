@@ -170,7 +170,7 @@ export class DraftDriver implements SentDrafts {
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(this, core, this.previewHost, () => this.screen?.shown)
-    this.sights = new Sights(core, documents, this.previewHost, this.options.collections?.layoutOf)
+    this.sights = new Sights(options, documents, this.previewHost, collections?.layoutOf)
     this.sights.onStatus(this.sender.status)
     this.sender.onStatus = status => this.sights.onStatus(status)
     const shownCreator = (document: string) => this.screen?.creatorOf(document)

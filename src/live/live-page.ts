@@ -9,6 +9,7 @@
 
 import { detailsOf } from '../base/error-details.ts'
 import { isHarmonyError } from '../base/errors.ts'
+import { historyShownBy } from '../core-ports/conflicts.ts'
 import { readOptions } from '../core-ports/options.ts'
 import type { CoreSnapshot, CoreWrite } from '../core-ports/ports.ts'
 import { RangeSet } from '../core-ports/range-set.ts'
@@ -62,6 +63,10 @@ class Page implements LivePage, FramedPage {
   private timeline: string | undefined
   /** Everything is shown up to this commit. */
   private shown = 0
+  /** That of the snapshot whose results were shown last. */
+  private history: string | undefined
+  /** Joins that wait until the results have been read again. */
+  private readonly joins: AwaitedWrites
   /** Writes that wait until they are shown. */
   private readonly writes: AwaitedWrites
   private readonly unshown: Unshown
@@ -84,6 +89,7 @@ class Page implements LivePage, FramedPage {
     this.host = host
     this.feed = new Feed(host.core)
     this.writes = new AwaitedWrites(timeoutClock(host.core.clock))
+    this.joins = new AwaitedWrites(timeoutClock(host.core.clock))
     this.unshown = new Unshown(this.writes, host.frames?.draftChanges)
     this.runs = host.frames?.runs ?? new AwaitedRuns(host.core.clock)
     this.retries = new Retries(host.core.clock, queries => this.readSoon(queries))
@@ -162,6 +168,12 @@ class Page implements LivePage, FramedPage {
     return this.untilShown(written, version, untilMs)?.then(forScripts) ?? forScripts()
   }
 
+  async showsHistoryOf(snapshot: string, untilMs: number): Promise<void> {
+    const clock = timeoutClock(this.host.core.clock)
+    while (this.queries.size > 0 && this.history !== historyShownBy(snapshot) && clock.now() < untilMs)
+      await this.joins.add(0, false, untilMs)
+  }
+
   private untilShown(...[written, version, untilMs]: Parameters<LivePage['shows']>): Promise<void> | undefined {
     const at = parseVersion(version) ?? 0
     if (this.queries.size === 0 || at <= this.shown) return undefined
@@ -213,6 +225,7 @@ class Page implements LivePage, FramedPage {
     }
     this.feed.close()
     this.writes.shown(Number.POSITIVE_INFINITY)
+    this.joins.shown(0)
     this.unshown.release()
     this.host.core.overlay?.retire(Number.POSITIVE_INFINITY)
     this.host.frames?.onIdle()
@@ -305,6 +318,8 @@ class Page implements LivePage, FramedPage {
       this.version = numberOf(state)
       for (const query of reading) this.changed.add(query)
       this.show()
+      this.history = historyShownBy(state.name)
+      this.joins.shown(0)
       if (!this.feed.isOpen || this.isWide || !this.feed.ranges.covers(this.ranges)) await this.openFeed()
     } finally {
       this.isReading = false

@@ -27,8 +27,9 @@ async function world(seed: string) {
   const hold = (): void => {
     if (queue.isHeld) throw new HarmonyError('TIMEOUT', 'held', { retryable: true })
   }
-  const mutators = { shout, add, hold } as object as Record<string, Mutator<string>>
   const device = async (name: string, notes: readonly string[]) => {
+    const inSpace: OfNotes = (tx, id) => shout(tx.in(peer.db.space('s')) as typeof tx, id)
+    const mutators = { shout, add, hold, inSpace } as object as Record<string, Mutator<string>>
     const peer = cluster.peer(name, { collections, mutators, offline: true })
     await peer.open()
     await cluster.run(peer.db.collections.notes.insertMany(notes.map(id => ({ id, text: name }))))
@@ -70,9 +71,23 @@ async function world(seed: string) {
 
 const allRefused = ids.map(() => 'ABSENT').join()
 
+type World = Awaited<ReturnType<typeof world>>
+
+/** Both devices get the note `both` in a space. Only the laptop has `a` there. */
+async function fillSpace({ cluster, laptop, phone }: World): Promise<void> {
+  const theirs = ['a', 'both'].map(id => ({ id, text: 'laptop' }))
+  await cluster.run(laptop.db.space('s').collections.notes.insertMany(theirs))
+  await cluster.run(phone.db.space('s').collections.notes.insert({ id: 'both', text: 'phone' }))
+}
+
+async function spaceOfRoom({ cluster, laptop }: World): Promise<string> {
+  await cluster.advance(5000)
+  return textOf(await cluster.run(laptop.db.space('s').collections.notes.find()))
+}
+
 describe('discard-local', () => {
   /** The phone looks for the room, and still has its data. */
-  async function seeking(seed: string, prepare?: (w: Awaited<ReturnType<typeof world>>) => Promise<unknown>) {
+  async function seeking(seed: string, prepare?: (w: World) => Promise<unknown>) {
     const w = await world(seed)
     await prepare?.(w)
     w.cluster.isolate('phone')
@@ -156,6 +171,41 @@ describe('discard-local', () => {
     await w.cluster.run(w.joining.then(() => w.phone.db.draft.notes.update('a', { text: 'edit' }).committed))
   })
 
+  test('refuses the edits on a screen that lags behind the join, and resolves after that screen', async () => {
+    const w = await world('lag')
+    const { cluster, phone } = w
+    await fillSpace(w)
+    // The former data have higher versions than the room's.
+    for (let n = 0; n < 50; n++) await cluster.run(phone.db.put('n', n))
+    let gate = Promise.resolve()
+    let open = (): void => {}
+    const live = phone.db.live(['slow'], ({ collections }) => gate.then(() => collections.notes.find()))
+    live.subscribe(() => {})
+    await cluster.run(live.ready)
+    gate = new Promise(resolve => {
+      open = resolve
+    })
+    const joining = phone.db.cluster.join(w.link, { onConflict: 'discard-local' }).then(() => textOf(live.current))
+    while (phone.db.cluster.status().health !== 'ok') await cluster.advance(10)
+    await cluster.advance(500)
+    expect(textOf(live.current)).toContain('a=phone')
+    await w.edit()
+    phone.db.mutate.inSpace!('both')
+    open()
+    expect(await cluster.run(joining)).not.toContain('phone')
+    expect([await w.room(), w.listed()]).toEqual([untouched, `${allRefused},ABSENT`])
+    expect(await spaceOfRoom(w)).toBe('a=laptop both=laptop')
+  })
+
+  test('judges what a mutator writes in a space', async () => {
+    const w = await seeking('space', fillSpace)
+    for (const id of ['a', 'both']) w.phone.db.mutate.inSpace!(id)
+    await w.cluster.advance(500)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    expect([await spaceOfRoom(w), w.listed()]).toEqual(['a=shout both=laptop', 'ABSENT'])
+  })
+
   test('leaves the edits to their data if it is cancelled before the drop', async () => {
     const w = await seeking('cancelled', ({ show }) => show())
     await w.edit()
@@ -224,8 +274,9 @@ describe('discard-local', () => {
 
 describe('a merge', () => {
   /** The phone has staged its data, and lost its connection. */
-  async function merging(seed: string, isShown = true) {
+  async function merging(seed: string, isShown = true, prepare?: (w: World) => Promise<unknown>) {
     const w = await world(seed)
+    await prepare?.(w)
     await w.cluster.run(w.phone.db.collections.notes.insert({ id: 'own', text: 'phone' }))
     for (const { db } of [w.laptop, w.phone]) await w.cluster.run(db.collections.notes.insert({ id: 'same', text: '' }))
     if (isShown) await w.show()
@@ -243,6 +294,14 @@ describe('a merge', () => {
     w.cluster.heal()
     await w.cluster.run(w.joining)
     expect([await w.room(), w.listed()]).toEqual([merged, allRefused])
+  })
+
+  test('judges what a mutator writes in a space by the conflicts of that space', async () => {
+    const w = await merging('space', true, fillSpace)
+    for (const id of ['a', 'both']) w.phone.db.mutate.inSpace!(id)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    expect([await spaceOfRoom(w), w.listed()]).toEqual(['a=shout both=laptop', 'ABSENT'])
   })
 
   test('refuses them also if the data have come back meanwhile', async () => {

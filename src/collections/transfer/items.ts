@@ -58,6 +58,10 @@ export const timeoutMs = 120_000
 /** Transactions of the database are of this class. */
 export type Part = Transaction & TransactionPart
 
+/** The transaction in the space of this batch. */
+export const partOf = (home: Part, db: Adding['db'], { space }: MergeBatch): Part =>
+  space.length === 0 ? home : (home.in(db.space(partsOf(space))) as Part)
+
 /** Takes the transaction's state at once. An app's read would wait until the merge is done. */
 export const takeState = (part: Part) => part.reads.unrecorded([], storeReads)
 

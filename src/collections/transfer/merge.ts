@@ -27,7 +27,17 @@ import type { StoredCollection } from '../format/catalog.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { finishBranch, repeatDeletions, withSpace } from './deletions.ts'
 import { assertSameRoom, type ForkedMerge, noteRefusals } from './forked-merge.ts'
-import { addItems, decoded, isRefusal, mayPassLater, type Outcome, type Part, takeState, timeoutMs } from './items.ts'
+import {
+  addItems,
+  decoded,
+  isRefusal,
+  mayPassLater,
+  type Outcome,
+  type Part,
+  partOf,
+  takeState,
+  timeoutMs,
+} from './items.ts'
 import { hasVerdicts, noteVerdicts } from './verdicts.ts'
 
 /**
@@ -82,7 +92,7 @@ async function addIn(
   merge: ForkedMerge | undefined,
 ): Promise<void> {
   const { db, core, id } = adding
-  const part = batch.space.length === 0 ? home : (home.in(db.space(partsOf(batch.space))) as Part)
+  const part = partOf(home, db, batch)
   await takeState(part)
   const outcomes = await addItems(part, batch, adding, merge?.fork)
   const addedAt = outcomes.some(({ isAdded }) => isAdded) ? batch.at : watermark.addedAt

@@ -10,7 +10,7 @@ import { storeReads } from '../../core-ports/options.ts'
 import { collectionName, prefixIn } from '../../core-ports/own-batches.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { Adding } from '../../database/transfers.ts'
-import { type Part, takeState, timeoutMs } from './items.ts'
+import { type Part, partOf, takeState, timeoutMs } from './items.ts'
 
 /**
  * Call it before the items become conflicts: a repeated batch no longer has those.
@@ -24,14 +24,15 @@ export async function noteVerdicts(
   const taken = new Set(rejected.flatMap(({ index, refusal }) => (refusal?.code === 'EXISTS' ? index : [])))
   const tx = await outsideScope(() => db.begin({ timeoutMs }))
   try {
-    const part = tx as unknown as Part
-    await takeState(part)
+    const home = tx as unknown as Part
+    await takeState(home)
+    const part = partOf(home, db, batch)
     const [catalog] = rawRows(await part.reads.unrecorded([catalogRow], storeReads))
     const prefix = prefixIn(catalog?.value, collectionName(batch.collection))
     if (prefix === undefined) return
-    const peer = db.cluster.status()
+    const [peer, value] = [db.cluster.status(), encodeValue(true)]
     for (const { key } of batch.items.filter(({ index }) => taken.has(index)))
-      part.change({ type: 'put', key: verdictRow(peer, concatBytes(prefix, key)), value: encodeValue(true) })
+      home.change({ type: 'put', key: verdictRow(peer, part.ref.name, concatBytes(prefix, key)), value })
     await tx.commit()
   } finally {
     await tx.rollback()
@@ -39,7 +40,6 @@ export async function noteVerdicts(
 }
 
 /** Any other database on a witness passes for a fork, so only common commits tell of a relation. */
-export const hasVerdicts = ({ space, forks = [] }: PlacedBatch, rejected: readonly RejectedItem[]): boolean =>
-  space.length === 0 &&
+export const hasVerdicts = ({ forks = [] }: PlacedBatch, rejected: readonly RejectedItem[]): boolean =>
   forks.every(({ shared }) => shared.every(at => at === 0)) &&
   rejected.some(({ refusal }) => refusal?.code === 'EXISTS')

@@ -10,14 +10,13 @@ import { Backoff } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { isFullRoom } from '../../core-ports/full-room.ts'
-import { readOptions } from '../../core-ports/options.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Backend, Data, HostedMerging, MergeConflicts, Merging, StatusSnapshot } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import type { Cancel } from '../../platform.ts'
 import type { LayersAbove } from '../layers-above.ts'
-import { untilShown } from '../live-query-registry.ts'
+import { untilOnScreen } from '../live-query-registry.ts'
 import type { MergeWork } from './hosted.ts'
 
 const retryPolicy = { minMs: 200, maxMs: 30_000 }
@@ -100,6 +99,7 @@ export class Merges {
       }
       await new Promise<void>(resolve => void core.clock.after(retryPolicy.minMs, resolve))
     }
+    // Live results have shown the former state during the merge (STAGE7).
     if (core.isPeer) await untilOnScreen(core)
     const conflicts: MergeConflict[] = []
     let bytes = 0
@@ -261,14 +261,6 @@ export class Merges {
       })
     return this.running
   }
-}
-
-/** Live results have shown the former state during the merge (STAGE7). */
-async function untilOnScreen(core: Backend): Promise<void> {
-  const local = readOptions({ consistency: 'local' })
-  const { name, version } = await core.snapshot(local)
-  core.release(name)
-  await untilShown(core, version, timeoutClock(core.clock).now() + local.timeoutMs)
 }
 
 /** The watermark tells what became of a commit, so any attempt may be repeated. */

@@ -77,6 +77,8 @@ interface Step {
   /** Empty if the run has failed. */
   readonly ops: readonly CoreOp[]
   readonly refusal?: DraftRefusal | undefined
+  /** The run has asked for a space, which a preview does not have. */
+  readonly hasNamedSpace?: boolean | undefined
   /** The names of the documents that an insert or a mutator has created. */
   readonly created?: Iterable<string> | null | undefined
   readonly inserted?: Call['inserted']
@@ -151,7 +153,7 @@ export class Preview {
     return this.steps.map(({ call }) => call)
   }
 
-  get writes(): readonly Pick<Step, 'call' | 'ops'>[] {
+  get writes(): readonly Pick<Step, 'call' | 'ops' | 'hasNamedSpace'>[] {
     return this.steps
   }
 
@@ -296,7 +298,7 @@ export class Preview {
       // Another tab may have shown other defaults. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
-    if (ops.length === 0) return { call, trace, ops, refusal, era }
+    if (ops.length === 0) return { call, trace, ops, refusal, era, hasNamedSpace: own?.hasNamedSpace }
     const put = call.target && isPutOrUpsert(call.target) && !call.isOnSeen ? call.target.name : undefined
     return { call, trace, ops, refusal, era, created: call.created, inserted: call.inserted, put }
   }

@@ -11,18 +11,26 @@ import { inState, readOptions } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { Backend, StatusSnapshot } from '../../core-ports/ports.ts'
 import type { CollectionLayer } from '../../database/collection-layer.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { type Sight, sightOf } from '../format/draft-id.ts'
+import { refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
 import type { Target } from '../life/state.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import { changesStored } from '../send/own-data.ts'
+import type { SenderOptions } from '../send/sender.ts'
 import type { DeviceDocuments } from './device-documents.ts'
 import { Passes } from './passes.ts'
 
 const local = { ...readOptions({ consistency: 'local', timeoutMs: 1000 }), isLive: true }
+const trial = { retries: 0, timeoutMs: local.timeoutMs }
 
 type LayoutOf = CollectionLayer<unknown>['layoutOf'] | undefined
 
+type Store = Pick<SenderOptions, 'db'> & { readonly core: Backend }
+
 export class Sights {
+  private readonly db: Store['db']
   private readonly core: Backend
   private readonly documents: DeviceDocuments
   private readonly host: PreviewHost
@@ -30,14 +38,15 @@ export class Sights {
   /** Undefined for the user of a host. */
   private status: StatusSnapshot | undefined
   private isDiscarding = false
-  /** The rows that drafts on dropped data have written in the room, as `keyText`. */
+  /** The rows that drafts on dropped data have written in the room. */
   readonly drafted = new Set<string>()
   /** The preview of the last pass. The next one builds on it. */
   private latest: Preview | undefined
   // If the data are gone already, the ids of the drafts are all that is known.
   readonly checks = new Passes<Call>(calls => this.check(calls).catch(() => {}))
 
-  constructor(core: Backend, documents: DeviceDocuments, host: PreviewHost, layoutOf: LayoutOf) {
+  constructor({ db, core }: Store, documents: DeviceDocuments, host: PreviewHost, layoutOf: LayoutOf) {
+    this.db = db
     this.core = core
     this.documents = documents
     this.host = host
@@ -48,11 +57,9 @@ export class Sights {
   of(target: Target | undefined, displayed: string | undefined): Sight | undefined {
     const data = this.status?.draftData
     if (data === undefined) return undefined
-    const shown = displayed === undefined ? historyIn(data.shown) : historyShownBy(displayed)
-    // A join with `discard-local` resolves before live results have the room's data.
-    const isOver = !data.isDiscarding && data.dropped.some(cluster => historyIn(cluster) === shown)
+    const history = displayed === undefined ? historyIn(data.shown) : historyShownBy(displayed)
     const hasDocument = target !== undefined && target.write !== 'insert' && this.documents.known.wasSeen(target)
-    return { history: isOver ? historyIn(data.shown) : shown, hasDocument }
+    return { history, hasDocument }
   }
 
   onListed(call: Call): void {
@@ -66,6 +73,7 @@ export class Sights {
     if (isDiscarding === this.isDiscarding) return
     this.isDiscarding = isDiscarding
     this.latest = undefined
+    if (isDiscarding) this.drafted.clear()
     for (const call of this.host.state.undecided.all) this.onListed(call)
   }
 
@@ -90,15 +98,36 @@ export class Sights {
       this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
       // This fails if the data have gone during the preview, which then proves nothing.
       const isData = this.dataIn((await read([catalogRow]))[0]?.value)
-      const written = new Map(this.latest.writes.map(({ call, ops }) => [call, ops.map(({ key }) => key)]))
+      const steps = new Map(this.latest.writes.map(step => [step.call, step]))
       for (const call of [...calls].filter(isOpen)) {
-        const isOnStored = (await read(written.get(call)?.filter(isData) ?? [])).some(Boolean)
-        if (!isOnStored && !call.isOfApp) continue
+        const step = steps.get(call)
+        const isOnStored = step?.hasNamedSpace
+          ? await this.checkInSpaces(call, history)
+          : (await read(step?.ops.map(({ key }) => key).filter(isData) ?? [])).some(Boolean)
+        if (isOnStored === undefined || (!isOnStored && !call.isOfApp)) continue
         call.defaults.base = { ...call.defaults.base, isOnStored }
         if (!call.isDecided) void host.saveDefaults(call)
       }
     } finally {
       core.release(snapshot.name)
     }
+  }
+
+  /**
+   * A preview has no other spaces, so this runs the mutator in a transaction that is rolled back.
+   * Undefined if it could not read these data.
+   */
+  private async checkInSpaces(call: Call, history: string): Promise<boolean | undefined> {
+    const { db, core, host } = this
+    let isOnStored: boolean | undefined
+    const run = async (tx: CoreTransaction): Promise<void> => {
+      await call.inContext(() => call.codeIn(host.mutators)!(tx, host.argumentOf(call)))
+      await tx.documentsWritten()
+      isOnStored = await changesStored(tx, this)
+      throw new Error('only a trial')
+    }
+    const end = await db.transaction(tx => run(tx as CoreTransaction), trial).catch(refusalOf)
+    const isKnown = end !== undefined && historyIn(core.statusSnapshot().cluster.clusterId) === history
+    return isKnown ? isOnStored === true : undefined
   }
 }

@@ -13,6 +13,7 @@ import { verdictRow } from '../../core-ports/merge-verdicts.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { StatusSnapshot } from '../../core-ports/ports.ts'
+import type { DonePart } from '../../database/transaction/across-spaces.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { roomDigitsOf, sightOf } from '../format/draft-id.ts'
 import type { Call } from '../life/call.ts'
@@ -56,13 +57,20 @@ export function assertNotDropped({ id, defaults }: Call): void {
  * @throws As `assertNoVerdict`.
  */
 export async function assertNoUnseenRow(tx: CoreTransaction, call: Call, sights: DroppedRows): Promise<void> {
-  const { drafted } = sights
-  const keys = tx.writes.ops.map(({ key }) => key).filter(key => !drafted.has(keyText(key)))
-  if (call.isOfApp && call.defaults.base.isOnStored === undefined) {
-    const [catalog] = rawRows(await tx.reads.unrecorded([catalogRow], readDefaults))
-    if (await hasAny(tx, keys.filter(sights.dataIn(catalog?.value)))) throw dropped()
+  if (call.isOfApp && call.defaults.base.isOnStored === undefined && (await changesStored(tx, sights))) throw dropped()
+  for (const part of tx.parts) for (const { key } of part.writes.ops) sights.drafted.add(rowName(part, key))
+}
+
+const rowName = ({ ref }: DonePart, key: Uint8Array): string => JSON.stringify([ref.name, keyText(key)])
+
+/** Whether the transaction changes a stored key or document, other than a drafted one. */
+export async function changesStored(tx: CoreTransaction, rows: DroppedRows): Promise<boolean> {
+  for (const part of tx.parts) {
+    const keys = part.writes.ops.map(({ key }) => key).filter(key => !rows.drafted.has(rowName(part, key)))
+    const [catalog] = rawRows(await part.reads.unrecorded([catalogRow], readDefaults))
+    if (await hasAny(part, keys.filter(rows.dataIn(catalog?.value)))) return true
   }
-  for (const key of keys) drafted.add(keyText(key))
+  return false
 }
 
 /**
@@ -71,18 +79,19 @@ export async function assertNoUnseenRow(tx: CoreTransaction, call: Call, sights:
  * @throws ABSENT, which refuses the draft, and the errors of a read.
  */
 export async function assertNoVerdict(tx: CoreTransaction, { cluster }: StatusSnapshot, checked: Set<object>) {
-  const ops = tx.writes.ops.filter(op => !checked.has(op))
-  const rows = ops.map(({ key }) => verdictRow(cluster, key))
+  const rows = tx.parts.flatMap(({ ref, writes }) =>
+    writes.ops.filter(op => !checked.has(op)).map(({ key }) => verdictRow(cluster, ref.name, key)),
+  )
   if (await hasAny(tx, rows)) {
     const reason = "it changes this device's version of a document, and the room has kept its own in a merge"
     throw new HarmonyError('ABSENT', reason)
   }
-  for (const op of ops) checked.add(op)
+  for (const op of tx.writes.ops) checked.add(op)
 }
 
 /** Whether one of these rows was stored before the transaction. */
-async function hasAny(tx: CoreTransaction, keys: readonly Uint8Array[]): Promise<boolean> {
+async function hasAny({ reads }: DonePart, keys: readonly Uint8Array[]): Promise<boolean> {
   for (let at = 0; at < keys.length; at += keysAtOnce)
-    if (rawRows(await tx.reads.unrecorded(keys.slice(at, at + keysAtOnce), readDefaults)).some(Boolean)) return true
+    if (rawRows(await reads.unrecorded(keys.slice(at, at + keysAtOnce), readDefaults)).some(Boolean)) return true
   return false
 }
