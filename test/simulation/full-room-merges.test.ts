@@ -1,5 +1,5 @@
 /** STAGE9: a merge waits in a full room, unless it holds up a draft that frees space. */
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { randomBytes, seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/index.ts'
@@ -85,4 +85,61 @@ test('watermarks come along into a room that is above its limit', async () => {
   expect(conflicts).toHaveLength(ids.length)
   expect(conflicts).toEqual(expect.arrayContaining(w.asConflicts(0)))
   expect(rest).toEqual({ stored: [], merge: undefined })
+})
+
+/** The witness has lost the phone's last commits, and has no space for all of them any more. */
+async function stuckAfterFork(roomBytesMax: number) {
+  const w = await witnessWorld('full fork')
+  await w.run(w.laptop.db.close())
+  const phone = w.cluster.peer('phone', { collections, offline: true })
+  await phone.open()
+  await w.run(phone.db.cluster.join(w.link))
+  const random = seededRandom(0)
+  const withPhoto = (id: string) => ({ id, photo: new Uint8Array(randomBytes(random, 12_000)) })
+  const { notes } = phone.db.draft
+  for (const note of [{ id: 'edited' }, { id: 'gone' }, withPhoto('old')]) await w.run(notes.insert(note).committed)
+  await w.cluster.advance(2000)
+  const putBack = w.backUp('witness')
+  await w.run(notes.update('edited', { text: 'a text that only the phone has' }).committed)
+  // The batch of this entry will have nothing to add.
+  await w.run(phone.db.put('on both sides', 1))
+  await w.run(notes.delete('gone').committed)
+  for (const id of ['p0', 'p1', 'p2']) await w.run(notes.insert(withPhoto(id)).committed)
+  await w.cluster.advance(2000)
+  await phone.close()
+  await w.restart(putBack)
+  const tablet = await w.join('tablet')
+  await w.run(tablet.db.put('on both sides', 1))
+  await tablet.close()
+  await w.restart(undefined, { roomBytesMax })
+  await phone.open()
+  await w.until(phone, { witness: 'lost' })
+  await expect(w.run(phone.db.cluster.join(w.link, { onConflict: 'merge' }))).rejects.toMatchObject({ code: 'QUOTA' })
+  async function outcome() {
+    const conflicts = []
+    for await (const { id, code } of phone.db.cluster.conflicts()) conflicts.push(`${id} ${code}`)
+    const stored = await phone.db.transaction(tx => tx.collections.notes.find())
+    return { conflicts: conflicts.sort(), stored: stored.map(({ id, text }) => (text ? `${id} with text` : id)) }
+  }
+  return { ...w, phone, outcome: () => w.run(outcome()) }
+}
+
+describe.each([
+  ['has space for one photo', 30_000, ['edited with text', 'p0'], ['p1', 'p2']],
+  ['is above its limit', 1, ['edited'], ['edited', 'p0', 'p1', 'p2']],
+])('after a fork, in a room that %s', (_, roomBytesMax, stored, refused) => {
+  test('it resumes when the limit rises', async () => {
+    const w = await stuckAfterFork(roomBytesMax)
+    await w.restart(undefined, { roomBytesMax: 5_000_000 })
+    await w.until(w.phone, { merge: undefined }, 60_000)
+    expect(await w.outcome()).toEqual({ conflicts: [], stored: ['edited with text', 'old', 'p0', 'p1', 'p2'] })
+  })
+
+  test('it gives way to a deletion', async () => {
+    const w = await stuckAfterFork(roomBytesMax)
+    const draft = w.phone.db.draft.notes.delete('old')
+    await w.until(w.phone, { merge: undefined })
+    await w.run(draft.committed)
+    expect(await w.outcome()).toEqual({ conflicts: refused.map(id => `${id} QUOTA`), stored })
+  })
 })

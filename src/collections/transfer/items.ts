@@ -33,7 +33,7 @@ import { documentOf } from '../migrations/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { TotalsWriter } from '../totals/plan.ts'
 import { documentsIn } from '../transaction.ts'
-import { type Decision, decide, noteOrigin } from './three-way.ts'
+import { type Decision, decide, noteBranch, noteOrigin } from './three-way.ts'
 
 /** Errors that another attempt at the item would meet again. */
 const refusing: readonly ErrorCode[] = [
@@ -101,7 +101,11 @@ export async function addItems(
   const outcomes = await (name === ''
     ? addEntries(part, batch, decisions, givesWay)
     : addDocuments(part, batch, declared, decisions))
-  if (isThreeWay) for (const [n, item] of items.entries()) if (outcomes[n]!.isAdded) noteOrigin(part, fork, name, item)
+  const added = items.filter((_, n) => outcomes[n]!.isAdded)
+  // A batch that adds nothing must pass in a full room, because it has no item to give up (STAGE9).
+  if (!isThreeWay || added.length === 0) return outcomes
+  await noteBranch(part, fork, 'begun')
+  for (const item of added) noteOrigin(part, fork, name, item)
   return outcomes
 }
 

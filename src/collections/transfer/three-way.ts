@@ -40,6 +40,11 @@ const branchesBytesMax = 16 * 1024
 const read = async (part: Part, keys: readonly Uint8Array[]) =>
   keys.length === 0 ? [] : rawRows(await part.entriesOf(keys, readDefaults, undefined))
 
+async function branchesIn(part: Part): Promise<readonly Branch[]> {
+  const [row] = await read(part, [branchesRow])
+  return row === undefined ? [] : readBranches(new ByteReader(row.value))
+}
+
 export async function catalogIn(part: Part): Promise<Catalog> {
   const row = new EntryReader(await part.entriesOf([catalogKey], readDefaults, undefined))
   row.next()
@@ -78,7 +83,7 @@ export async function roomRows(
 export type Decision = 'skip' | 'replace' | 'offer'
 
 export async function decide(part: Part, fork: Divergence, name: string, items: readonly Item[]): Promise<Decision[]> {
-  const others = await noteBranch(part, fork, 'begun')
+  const others = fork.hasNotes ? (await branchesIn(part)).filter(({ id }) => id !== fork.id) : []
   const keys = items.map(({ key }) => key)
   const rows = await roomRows(part, fork, name, keys)
   const refusals = others.some(({ isWhole }) => isWhole)
@@ -104,21 +109,16 @@ export function noteOrigin(part: Part, fork: Divergence, name: string, { key, wr
   part.change({ type: 'put', key: originRow(name, key), value: encodeOrigin({ ...edited, branch: fork.id }) })
 }
 
-/**
- * Returns the other branches that the room knows.
- * @param stage `added`: each row of the branch is in the room, or has a note of its refusal.
- */
-export async function noteBranch(part: Part, fork: Divergence, stage: 'begun' | 'added'): Promise<readonly Branch[]> {
-  if (!fork.hasNotes) return []
-  const [row] = await read(part, [branchesRow])
-  const all = row === undefined ? [] : readBranches(new ByteReader(row.value))
+/** @param stage `added`: each row of the branch is in the room, or has a note of its refusal. */
+export async function noteBranch(part: Part, fork: Divergence, stage: 'begun' | 'added'): Promise<void> {
+  if (!fork.hasNotes) return
+  const all = await branchesIn(part)
   const others = all.filter(({ id }) => id !== fork.id)
   const isWhole = fork.isWhole && stage === 'added'
-  if (all.some(one => one.id === fork.id && (one.isWhole || !isWhole))) return others
+  if (all.some(one => one.id === fork.id && (one.isWhole || !isWhole))) return
   const histories = fork.histories.map((history, n) => history.filter(({ last }) => last > fork.shared[n]!))
   const kept = [{ id: fork.id, isWhole, histories }, ...others]
   const encoded = (): Uint8Array => writeBranches(new ByteWriter(), kept).finish()
   while (kept.length > 1 && encoded().length > branchesBytesMax) kept.pop()
   part.change({ type: 'put', key: branchesRow, value: encoded() })
-  return others
 }
