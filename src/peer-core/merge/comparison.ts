@@ -33,7 +33,7 @@ import type { StagingFile } from './staging-file.ts'
 interface ComparisonHost {
   readonly core: Data & Spaces
   readonly life: Life
-  /** The peer is getting its data back (STAGE6). */
+  /** The peer is the only member of its cluster. */
   readonly isAlone: boolean
   /** As in the link of the peer's room. */
   readonly former: readonly FormerRoom[]
@@ -164,35 +164,49 @@ export class Comparison {
 
   private async compare(space: Uint8Array): Promise<Relation> {
     const { file } = this
-    const { core, life, isAlone } = this.host
+    const { core, life } = this.host
     const { peer } = life
+    const isBack = await this.isComingBack()
     // A replica that is behind lacks the epochs.
     const latest = await latestVersion(this.roomIn(space), readDefaults)
     const find = finderIn(file.pages.get(keyText(none)) ?? [], async at => (await file.page(at)).items)
     const splits = (await find(splitsRow))?.value
     // Data that come back stay a copy, and keep their provenance.
-    if (isAlone && splits !== undefined) await keepSplits(core, splits)
+    if (isBack && splits !== undefined) await keepSplits(core, splits)
     const isCopy = await isApart(splits, core)
     const branch = file.branches.get(keyText(space))
-    const drop = branch && space.length > 0 && !isAlone ? await this.dropOf(branch, splits) : undefined
+    const drop = branch && space.length > 0 && !isBack ? await this.dropOf(branch, splits) : undefined
     if (peer !== life.peer)
       throw new HarmonyError('CONFLICT', 'the peer has restarted during a merge', { retryable: true })
     if (branch === undefined || drop !== undefined) return { fork: undefined, sureUpTo: 0, changes: drop ?? 'repeated' }
     const sureUpTo = branch.isForked ? 0 : latest
     const found = divergenceOf(peer, { ...branch, isWhole: branch.isWhole && file.isSealed }, latest)
     // Data that the peer gets back keep their provenance for the next attempt.
-    const isRelated = isAlone || (branch.isForked && space.length === 0) || found.shared.some(at => at > 0)
+    const isRelated = isBack || (branch.isForked && space.length === 0) || found.shared.some(at => at > 0)
     const fork = isRelated ? found : undefined
     if (this.needsProof && lacksCommitsOf(peer, branch, latest)) return { fork, sureUpTo, changes: 'refused' }
-    if (found.shared[0] === 0 && (this.needsProof || this.isLongBehind(branch)))
+    if (found.shared[0] === 0 && (this.needsProof || (!isBack && this.isLongBehind(branch))))
       return { fork, sureUpTo, changes: 'unproven' }
     return { fork, sureUpTo, changes: isCopy || (!branch.isForked && !isRelated) ? 'offered' : 'repeated' }
+  }
+
+  /**
+   * STAGE6. The data return to a new cluster of this peer. To be alone is no proof: the peer
+   * may have recovered or moved the room, or the other members may have left.
+   */
+  private async isComingBack(): Promise<boolean> {
+    const { home, host } = this
+    if (!host.isAlone) return false
+    const latest = await latestVersion(host.core, readDefaults)
+    // Each recovery skips that many versions.
+    if (latest >= unknownVersions) return false
+    return home === undefined || divergenceOf(host.life.peer, home, latest).shared.every(at => at === 0)
   }
 
   /** FORK12. By the numbers in the link, the room has all that this device has. */
   private isLongBehind(branch: SpaceBranch): boolean {
     const { home, end, host } = this
-    if (host.isAlone || !home?.isWhole || end === undefined) return false
+    if (!home?.isWhole || end === undefined) return false
     return endOf(home) <= end.at && [home, branch].some(one => isForgotten(host.life.peer, one))
   }
 
