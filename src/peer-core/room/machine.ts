@@ -362,11 +362,24 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
   assert(job.type === 'enter', 'a join has other jobs')
   const leaves = isIn(view.stay, job.join) ? [leave()] : []
   const before = from.links.remembered
+  const way = wayBackToSearch(machine, from)
+  if (way === 'none') return goOn(machine, job)
+  if (way === 'return') return [...leaves, store(from.links), { type: 'enter', join: joinOf(before!, view) }]
   if (before === undefined || before.link !== job.join.link)
     return links === from.links ? leaves : [...leaves, store(from.links)]
   // INVITE3. A device that had only sought this room forgets it.
   if (!isAtHome(view.home, roomHash(job.join.room))) return [...leaves, store(only(undefined, links))]
   return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
+}
+
+/**
+ * SWITCH2 and SWITCH3 for a device with data that was looking for the moved room. A member that has
+ * taken its data back (ROOM14) has no home, so its switch runs as a join.
+ */
+function wayBackToSearch({ links: { remembered }, view }: Machine, { links, stay }: Change['from']) {
+  if (!links.remembered || !stay || !formerRoomIn(remembered?.link, stay)) return undefined
+  if (view.hasData && view.home.standing === 'none' && !view.isDropping) return 'return'
+  return remembered?.onConflict === 'merge' && (view.hasData || view.copy !== undefined) ? 'none' : undefined
 }
 
 /** Keeps the link, and looks for its room in the background. */
@@ -497,7 +510,8 @@ function wayBack(machine: Machine, change: Change | undefined): 'return' | 'leav
   const { links, view } = machine
   if (isOnItsWay(machine, view)) return 'none'
   if (change?.kind === 'switch') return isDropped(machine) || view.isDropping ? 'none' : 'return'
-  return isSwitching(links, view) ? 'none' : 'leave'
+  const way = change?.kind === 'join' ? wayBackToSearch(machine, change.from) : undefined
+  return way ?? (isSwitching(links, view) ? 'none' : 'leave')
 }
 
 const isSettled = (view: View): boolean => !view.isRepairing && ['room', 'merging'].includes(holdingOf(view))
@@ -535,7 +549,9 @@ function join(machine: Machine, given: JoinCall): void {
     return answer(machine, call)
   }
   // The device's data were being merged into the room that has moved.
-  const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(stay) } : join
+  // A member asks for that by a join that begins no stay.
+  const merging = machine.passed.find(one => isIn(stay, one.join) && one.join.onConflict === 'merge')?.join ?? stay
+  const asked = isRedirected && join.onConflict === 'fail' ? { ...join, onConflict: ownMerge(merging) } : join
   const next = linksFor(machine, asked)
   const jobs: Job[] = next === links ? [] : [store(next)]
   takeOver(machine)
