@@ -217,13 +217,19 @@ export const initialState: State = {
 type Machine = { -readonly [Part in keyof State]: State[Part] } & { readonly view: View; readonly effects: Effect[] }
 
 export function step(state: State, event: Event, view: View): [State, readonly Effect[]] {
-  const machine: Machine = { ...state, view, effects: [] }
+  // This runs after each commit, and V8 adds properties behind a spread very slowly.
+  const { links, change, queue, passed, joined, told, resealedAt } = state
+  const machine: Machine = { links, change, queue, passed, joined, told, resealedAt, view, effects: [] }
   handle(machine, event)
   if (machine.queue.length > 0) takeUpCalls(machine)
   if (machine.change === undefined && !view.isOver) look(machine)
-  const { view: _, effects, ...next } = machine
+  const next = stateOf(machine)
   assert(next.change !== undefined || next.queue.length === 0, 'a call waits although no change runs')
-  return [next, effects]
+  return [next, machine.effects]
+}
+
+function stateOf({ links, change, queue, passed, joined, told, resealedAt }: Machine): State {
+  return { links, change, queue, passed, joined, told, resealedAt }
 }
 
 function handle(machine: Machine, event: Event): void {
