@@ -33,7 +33,7 @@ export interface PackedEntries {
 const versionBytes = 7
 const noBytes: Uint8Array = new Uint8Array(0)
 const lengthBytesMax = 5
-const copyByHandMax = 400
+const copyByHandMax = 128
 /** Results are packed in slabs of this size, or in a larger buffer that grows. */
 const slabBytes = 1 << 16
 /**
