@@ -52,21 +52,45 @@ export interface WantedDocument {
   readonly id: unknown
 }
 
-const collections = new WeakMap<object, EditedCollection>()
+/** Makes a subclass add its fields to the given object. */
+class Given {
+  constructor(object: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: this is the purpose of the class
+    return object
+  }
+}
+
+/** Newer engines add no private field to a frozen document, which a schema may return. */
+const ofFrozen = new WeakMap<object, EditedCollection>()
+
+/** Code sees a private field no more than an entry of a WeakMap, which costs much more. */
+class Noted extends Given {
+  #collection: EditedCollection | undefined
+
+  static get(document: object): EditedCollection | undefined {
+    return #collection in document ? document.#collection : ofFrozen.get(document)
+  }
+
+  static set(document: object, collection: EditedCollection): void {
+    if (#collection in document) document.#collection = collection
+    else if (Object.isExtensible(document)) new Noted(document).#collection = collection
+    else ofFrozen.set(document, collection)
+  }
+}
 
 export function noteCollection<T extends object>(document: T, collection: EditedCollection | undefined): T {
-  if (collection !== undefined) collections.set(document, collection)
+  if (collection !== undefined) Noted.set(document, collection)
   return document
 }
 
-export const collectionOf = (document: object): EditedCollection | undefined => collections.get(document)
+export const collectionOf = (document: object): EditedCollection | undefined => Noted.get(document)
 
 /** Replaces the documents and rows in a result. Parts without a change stay the same objects. */
 export function mapDocuments(result: unknown, replace: (row: Fields) => Fields): unknown {
   const done = new Map<object, object>()
   const map = (value: unknown): unknown => {
     if (!isObject(value)) return value
-    if (collections.has(value)) return replace(value as Fields)
+    if (collectionOf(value) !== undefined) return replace(value as Fields)
     if (!done.has(value)) {
       done.set(value, value) // It may contain itself.
       done.set(value, withParts(origins.has(value) ? replace(value as Fields) : value, map))
