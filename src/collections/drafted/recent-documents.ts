@@ -42,15 +42,22 @@ export class RecentDocuments {
   }
 
   /**
-   * @param encode Returns bytes that nothing changes later.
+   * @param encode Returns bytes that nothing changes later. It gets the last committed ones.
    * @param from `screen`: it has no version, so a preview may have written it. `draft`: it was not
    *   read, but computed from a draft.
    */
-  remember(collection: string, id: unknown, encode: () => Uint8Array, from: 'commit' | 'screen' | 'draft'): void {
+  remember(
+    collection: string,
+    id: unknown,
+    encode: (known: Uint8Array | undefined) => Uint8Array,
+    from: 'commit' | 'screen' | 'draft',
+  ): void {
     if (this.previews === undefined) return
     // Writes and live changes read committed documents without their version, too.
     const source = from === 'screen' && !this.previews.mayWrite() ? 'commit' : from
-    const [name, last] = [documentName(collection, id), encode()]
+    const name = documentName(collection, id)
+    const replaced = this.newer.get(name)
+    const last = encode(replaced?.commit)
     const isDrafted = source === 'draft' || (source === 'screen' && this.previews.mayCreate(name))
     const former = source === 'commit' ? undefined : this.entryOf(name)
     const [commit, screen] = [source === 'commit' ? last : former?.commit, source === 'screen' ? last : former?.screen]
@@ -58,7 +65,7 @@ export class RecentDocuments {
     const covered = source === 'draft' ? former?.existing : undefined
     let bytes = entryBytes
     for (const one of former ? new Set([last, covered, commit, screen]) : [last]) bytes += one?.length ?? 0
-    this.bytes += bytes - (this.newer.get(name)?.bytes ?? 0)
+    this.bytes += bytes - (replaced?.bytes ?? 0)
     this.newer.set(name, { bytes, last, commit, screen, base: last, existing: isDrafted ? covered : last })
     if (this.bytes < bytesMax) return
     this.older = this.newer

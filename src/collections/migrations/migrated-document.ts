@@ -1,5 +1,5 @@
 /** A document of an older schema version is migrated when it is read, until it is rewritten. */
-import { copyBytes, equalBytes } from '../../base/bytes.ts'
+import { compareParts, copyBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { shown } from '../../core-ports/options.ts'
@@ -43,7 +43,16 @@ export const editable = (document: Fields, { recent, edited }: Definition): Fiel
 export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, key, version }: Definition): void {
   if (!recent?.isStarted || schemaVersionOf(stored) > version) return
   const source = stored instanceof EntryReader && stored.timestamp() > 0 ? 'commit' : 'screen'
-  recent.remember(name, fields[key], () => copyBytes(stored.bytes, stored.valueFrom, stored.valueTo), source)
+  recent.remember(name, fields[key], known => keptBytes(stored, known), source)
+}
+
+const comparedBytesMax = 512
+
+/** Pages read the same documents again and again. Comparing a short one costs less than a copy. */
+function keptBytes({ bytes, valueFrom, valueTo }: StoredBytes, known: Uint8Array | undefined): Uint8Array {
+  const isShort = known !== undefined && known.length <= comparedBytesMax
+  if (isShort && compareParts(known, 0, known.length, bytes, valueFrom, valueTo) === 0) return known
+  return copyBytes(bytes, valueFrom, valueTo)
 }
 
 /** The error message names the document, because there may be millions. */
