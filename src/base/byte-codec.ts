@@ -365,6 +365,10 @@ export class ByteReader {
     return this.view.getFloat64(this.at - 8, true)
   }
 
+  skip(length: number): void {
+    if (this.take(length)) this.at += length
+  }
+
   /** The next `length` bytes as a view. */
   raw(length: number): Uint8Array {
     if (!this.take(length)) return empty

@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import { decodeValue } from '../../src/core-ports/encoding/value-decode.ts'
+import { decodeFields, decodeValue } from '../../src/core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
 
 const typedArrays = fc.oneof(
@@ -121,6 +121,44 @@ describe('values as bytes', () => {
         expectSame(decodeValue(encodeValue(wrapped)), { ok: true, value: wrapped })
       }),
       { numRuns: 3000 },
+    )
+  })
+})
+
+describe('some fields of an object', () => {
+  const fields = fc.array(fc.tuple(names, anyValue, fc.boolean()), { maxLength: 6 }).map(all => ({
+    bytes: encodeValue(fromPairs(all.map(([name, value]) => [name, value]))),
+    wanted: all.filter(([, , isWanted]) => isWanted).map(([name]) => name),
+  }))
+
+  const check = (bytes: Uint8Array, wanted: readonly string[]) => {
+    const among = (byte: number) => decodeFields(Uint8Array.of(byte, ...bytes, byte), 1, bytes.length + 1, wanted)
+    // Encoded, because byte arrays are views of the input.
+    const found = encodeValue([among(0)])
+    expect(encodeValue([among(0xff)])).toEqual(found)
+    const whole = decodeValue(bytes)
+    if (!whole.ok) return
+    const isPlain = bytes[0] === 1 && Object.getPrototypeOf(whole.value ?? 0) === Object.prototype
+    const pairs = Object.entries(whole.value ?? {}).filter(([name]) => wanted.includes(name))
+    expect(found).toEqual(encodeValue([isPlain ? fromPairs(pairs) : undefined]))
+  }
+
+  test('equal those of the whole object', () => {
+    fc.assert(
+      fc.property(fields, fc.array(names, { maxLength: 1 }), ({ bytes, wanted }, more) =>
+        check(bytes, [...wanted, ...more]),
+      ),
+      { numRuns: 2000 },
+    )
+  })
+
+  test('are read from damaged bytes without an exception, and within their range', () => {
+    fc.assert(
+      fc.property(fields, fc.nat(), fc.nat({ max: 255 }), ({ bytes, wanted }, at, byte) => {
+        check(bytes.with(at % bytes.length, byte), wanted)
+        check(bytes.slice(0, at % bytes.length), wanted)
+      }),
+      { numRuns: 2000 },
     )
   })
 })

@@ -4,7 +4,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { gapsIn, leaveGaps } from '../../core-ports/encoding/blobs.ts'
 import { encodeHead, headOf, versioned } from '../../core-ports/encoding/document-head.ts'
-import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { decodeFields, decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import type { EntryReader } from '../../core-ports/entries.ts'
 import type { StoredCollection } from './catalog.ts'
@@ -34,6 +34,8 @@ const headIn = ({ bytes, valueFrom, valueTo }: StoredBytes) => headOf(bytes, val
 /** Most documents have no head, and need no object for it. */
 const hasHead = ({ bytes, valueFrom }: StoredBytes): boolean => bytes[valueFrom] === versioned
 
+const valueStart = (stored: StoredBytes): number => (hasHead(stored) ? headIn(stored).from : stored.valueFrom)
+
 export const schemaVersionOf = (stored: StoredBytes): number => (hasHead(stored) ? headIn(stored).version : 1)
 
 /**
@@ -42,11 +44,15 @@ export const schemaVersionOf = (stored: StoredBytes): number => (hasHead(stored)
  */
 export function storedFields(stored: StoredBytes, name: string): Fields {
   if (stored.fields !== undefined) return stored.fields
-  const decoded = decodeValue(stored.bytes, hasHead(stored) ? headIn(stored).from : stored.valueFrom, stored.valueTo)
+  const decoded = decodeValue(stored.bytes, valueStart(stored), stored.valueTo)
   if (decoded.ok) return decoded.value as Fields
   const { code, message } = decoded.error
   throw new HarmonyError(code, `a document of "${name}": ${message}`)
 }
+
+/** As `decodeFields`. */
+export const someFields = (stored: StoredBytes, names: readonly string[]): Fields | undefined =>
+  decodeFields(stored.bytes, valueStart(stored), stored.valueTo, names)
 
 /** Whether the document was written with an older schema version than this one. */
 export const isOutdated = (stored: StoredBytes, { version }: Declared): boolean => schemaVersionOf(stored) < version

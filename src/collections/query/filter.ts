@@ -15,6 +15,7 @@ import { documentOf, editable, noteRead, orStored, type ReadDocument } from '../
 import type { Definition } from '../schema/definitions.ts'
 import type { Soon } from '../schema/validation.ts'
 import type { QueryPlan } from './plan.ts'
+import { type Excludes, Skim } from './skim.ts'
 import { type Batch, idAt } from './source.ts'
 import type { Decode } from './state.ts'
 
@@ -50,13 +51,15 @@ export class Filter {
   private readonly definition: Definition
   private readonly plan: QueryPlan
   private readonly decode: Decode
+  private readonly skim: Skim | undefined
   /** The ids seen so far, because documents may repeat in the one batch of a first request. */
   private seen: Set<string> | undefined
 
-  constructor(definition: Definition, plan: QueryPlan, decode: Decode | undefined) {
+  constructor(definition: Definition, plan: QueryPlan, decode: Decode | undefined, top?: Excludes) {
     const { source, collection, terms } = plan
     this.definition = definition
     this.plan = plan
+    if (source === 'ids' && (top !== undefined || plan.skimmed.length > 0)) this.skim = new Skim(plan, top)
     // A page of an index is the hot path, and spares the copy that `documentOf` makes for drafts.
     this.decode = decode ?? (source === 'index' && terms.length < 2 && !collection.isMigrating ? asStored : documentOf)
   }
@@ -72,6 +75,7 @@ export class Filter {
         this.absent++
         continue
       }
+      if (this.skim?.rulesOut(rows, definition)) continue
       const document = decode(rows, definition)
       if (document instanceof Promise) return this.takeMigrated(document, batch, visit, i)
       if (isInOrder && !plan.hasSeveral(document)) {

@@ -156,9 +156,9 @@ function wholeIn(
   // The first entry is the catalog's. Do not decode the others if they are too few.
   const rows = page.done || (!sorts && page.entries.count > limit) ? rowsIn(page, at) : undefined
   if (rows === undefined) return undefined
-  const filter = new Filter(definition, plan, decode)
   const window = new Window(plan)
   const top = sorts || branches !== undefined ? new TopMatches(limit, plan) : undefined
+  const filter = new Filter(definition, plan, decode, top)
   // No document needs a migration (`knownPlan`), so there is nothing to await.
   void filter.take({ rows }, top?.take ?? window.take)
   top?.passOn(window.take)

@@ -49,7 +49,7 @@ import {
 } from './planner.ts'
 import { earlier, later, type QueryRange, type Selection, selectionOf } from './ranges.ts'
 import { assertQueryFits } from './value-types.ts'
-import { allOf, type Condition, conditionsOf } from './where.ts'
+import { allOf, type Condition, conditionsOf, type NamedCondition } from './where.ts'
 
 interface PlanOptions {
   readonly avoids?: Avoided | undefined
@@ -85,6 +85,8 @@ export class QueryPlan {
   readonly limit: number
   /** What a document in the ranges has to meet. */
   readonly condition: Condition | undefined
+  /** The parts of `condition` whose fields are known. */
+  readonly skimmed: readonly NamedCondition[]
   /** The terms of `match`, the longest first. */
   readonly terms: NonNullable<Selection['terms']>
   /** The branches that are left after `after`, in the order of the query. */
@@ -163,6 +165,7 @@ export class QueryPlan {
     // Another document may have taken the unique values of a cursor, so its id has to decide.
     this.isMerged = ranges.length > 1 || branches !== undefined || (seeks && choice.index?.unique === true)
     const undecided = conditions.filter(({ name }) => !choice.decided.includes(name))
+    this.skimmed = options.within ? [] : undecided
     this.condition = allOf([
       condition,
       ...(options.within ? [options.within] : undecided),

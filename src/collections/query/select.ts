@@ -34,6 +34,7 @@ export function partsIn(state: State, plan: QueryPlan): AsyncIterable<QueryPlan>
 /**
  * Visits the matches in the order of the source, without the query's `limit` and `filter`.
  * @param wanted How many the caller takes at least, if there are so many.
+ * @param top Matches that it would not keep may be left out.
  */
 export async function select(
   state: State,
@@ -41,12 +42,13 @@ export async function select(
   plan: QueryPlan,
   wanted: number,
   visit: Visit,
+  top?: TopMatches,
 ): Promise<void> {
   if (plan.parts !== undefined)
     return unite(state, plan, visit, (part, once) => select(state, definition, part, wanted, once))
   for await (const part of partsIn(state, plan)) {
     if (part.ranges.length === 0) continue
-    const filter = new Filter(definition, part, state.decode)
+    const filter = new Filter(definition, part, state.decode, top)
     if (part.source === 'index' && part.terms.length > 1 && state.lock === undefined) {
       // Such a search chooses its next entries by the matches so far.
       for await (const match of matchesIn(state, part, wanted, filter)) if (!visit(match)) return
@@ -104,7 +106,7 @@ export async function selectInOrder(
     return selectById(state, definition, plan, filtered)
   if (filter !== undefined || plan.offset > roundPlaces.first) return selectInRounds(state, definition, plan, filtered)
   const top = new TopMatches(most, plan)
-  if (parts === undefined) await select(state, definition, plan, all, top.take)
+  if (parts === undefined) await select(state, definition, plan, all, top.take, top)
   else
     await unite(state, plan, top.take, (part, once) => {
       let left = most

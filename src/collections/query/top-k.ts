@@ -1,6 +1,7 @@
 /** Keeps the first values of an order, however many are added. */
 
 import { keyText } from '../../base/key-map.ts'
+import type { Fields } from '../format/layout.ts'
 import type { Match, Visit } from './filter.ts'
 import type { Order } from './order.ts'
 import type { QueryPlan } from './plan.ts'
@@ -11,7 +12,7 @@ export class TopK<T> {
   /** Up to a quarter more than `count`, so that the cost of a sort is spread over many values. */
   private readonly kept: T[] = []
   /** Nothing after this value can be among the first. */
-  private last: T | undefined
+  protected last: T | undefined
 
   /** @param count At least 1, and may be infinite. */
   constructor(count: number, isBefore: (a: T, b: T) => boolean) {
@@ -67,6 +68,15 @@ export class TopMatches extends TopK<Candidate> {
   readonly take: Visit = match => {
     this.add({ match, first: this.plan.order?.plainFirstOf(match.document), rank: undefined })
     return true
+  }
+
+  /** Whether the first column alone shows that a document comes too late. */
+  excludes(fields: Fields): boolean {
+    const { order } = this.plan
+    const last = this.last?.first
+    if (last === undefined) return false
+    const first = order!.plainFirstOf(fields)
+    return last !== first && typeof last === typeof first && last < first! !== order!.columns[0]!.isDescending
   }
 
   passOn(visit: Visit): void {

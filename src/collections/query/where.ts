@@ -22,6 +22,13 @@ export interface Condition {
   readonly text: string
 }
 
+/** The condition under one name of `where`. */
+export interface NamedCondition extends Condition {
+  readonly name: string
+  /** The fields and paths that the test reads. */
+  readonly paths: readonly string[]
+}
+
 /** `null` is a missing value. */
 type Atom = string | number | bigint | boolean | Uint8Array | null
 /** Undefined stands for a stored value that has no order, such as an object. */
@@ -46,7 +53,7 @@ const bounds: Readonly<Record<string, (order: number) => boolean>> = {
  * One condition for each name that does not let every document pass.
  * @throws VALIDATION, TOO_LARGE
  */
-export function conditionsOf(where: unknown = {}, at = 'where'): readonly (Condition & { readonly name: string })[] {
+export function conditionsOf(where: unknown = {}, at = 'where'): readonly NamedCondition[] {
   if (!isRecord(where))
     throw invalid(`${at} must be an object of conditions, such as { done: false }, not ${shown(where)}`)
   const conditions = []
@@ -54,25 +61,33 @@ export function conditionsOf(where: unknown = {}, at = 'where'): readonly (Condi
     const given = where[name]
     // A field takes no array, so a field may be called "or", too.
     const condition = name === 'or' && isArray(given) ? eitherOf(given, `${at}.or`) : fieldConditionOf(name, given, at)
-    if (condition !== undefined) conditions.push({ name, test: condition.test, text: condition.text })
+    if (condition !== undefined) conditions.push(condition)
   }
   return conditions
 }
 
-function fieldConditionOf(name: string, given: unknown, at: string): Condition | undefined {
+function fieldConditionOf(name: string, given: unknown, at: string): NamedCondition | undefined {
   const ours = isArray(given) ? ourCombinator(name) : undefined
   if (ours !== undefined) throw invalid(`${at} has the unknown operator ${shown(name)}; write ${ours}`)
   const valuesIn = valuesOf(name)
   const field = fieldTestOf(given, `${at}.${name}`, true)
   if (field === undefined) return undefined
   const { test } = field
-  return { test: document => test(valuesIn(document)), text: `${JSON.stringify(name)}${field.text}` }
+  return {
+    name,
+    paths: [name],
+    test: document => test(valuesIn(document)),
+    text: `${JSON.stringify(name)}${field.text}`,
+  }
 }
 
-function eitherOf(given: readonly unknown[], at: string): Condition | undefined {
-  const branches = Array.from(given, (one, i) => allOf(conditionsOf(one ?? null, `${at}[${i}]`)))
+function eitherOf(given: readonly unknown[], at: string): NamedCondition | undefined {
+  const conditions = Array.from(given, (one, i) => conditionsOf(one ?? null, `${at}[${i}]`))
+  const branches = conditions.map(allOf)
   if (!branches.every(one => one !== undefined)) return undefined
   return {
+    name: 'or',
+    paths: conditions.flat().flatMap(({ paths }) => paths),
     test: document => branches.some(one => one.test(document)),
     text: `or(${branches.map(({ text }) => text).join(' ')})`,
   }

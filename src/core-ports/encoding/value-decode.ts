@@ -93,6 +93,28 @@ export function decodeValue(bytes: Uint8Array, from = 0, to = bytes.length, shar
 }
 
 /**
+ * Decodes only these properties of an object, so it may miss damage in the others. Never throws.
+ * Short byte arrays are views of `bytes`.
+ * @returns Undefined unless the value is an object in the plain format.
+ */
+export function decodeFields(bytes: Uint8Array, from: number, to: number, names: readonly string[]) {
+  const reader = new ByteReader(bytes, from, to)
+  if (reader.u8() !== plainFormatVersion || reader.u8() !== tagObject) return undefined
+  const state: Decoding = { reader, shared: true, named: false, blobs: undefined, missingKind: undefined }
+  const object: Record<string, unknown> = {}
+  for (let left = reader.count(2), missing = names.length; left > 0 && missing > 0 && !reader.failed; left--) {
+    const name = reader.name()
+    const tag = reader.u8()
+    if (names.includes(name)) {
+      setOwn(object, name, decodeItem(state, tag, 1))
+      missing--
+    } else if (tag === tagString || tag === tagBytes) reader.skip(reader.varint())
+    else decodeItem(state, tag, 1)
+  }
+  return reader.failed ? undefined : object
+}
+
+/**
  * Where the content of a value begins that is one Uint8Array. Such values need no reader. Returns 0
  * for other values, and for malformed ones.
  */

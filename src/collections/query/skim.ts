@@ -1,0 +1,52 @@
+/**
+ * Rules out documents of a scan by the few fields that `where` and the order name. Only the others
+ * are decoded whole, and tested as usual.
+ */
+
+import type { EntryReader } from '../../core-ports/entries.ts'
+import type { Fields } from '../format/layout.ts'
+import { isOutdated, someFields } from '../format/stored-document.ts'
+import { noteRead } from '../migrations/migrated-document.ts'
+import type { Definition } from '../schema/definitions.ts'
+import type { QueryPlan } from './plan.ts'
+import { allOf, type Condition, stepsOf } from './where.ts'
+
+/** A document that stays is decoded twice. While over a third do, only samples are skimmed. */
+const lossesMax = 32
+/** A prime, so that data with a period rarely mislead the samples. */
+const sampleEvery = 17
+
+/** A later stage that can reject a document by the first column of the order. */
+export interface Excludes {
+  excludes(fields: Fields): boolean
+}
+
+export class Skim {
+  private readonly where: Condition | undefined
+  private readonly top: Excludes | undefined
+  private readonly names: readonly string[]
+  private rows = 0
+  private losses = 0
+
+  constructor({ definition, skimmed, order }: QueryPlan, top: Excludes | undefined) {
+    const paths = skimmed.flatMap(one => one.paths)
+    if (top !== undefined) paths.push(order!.columns[0]!.field)
+    if (definition.isOfGuest) paths.push(definition.key)
+    // A field may have a dot in its own name.
+    this.names = [...new Set(paths.flatMap(path => [path, stepsOf(path)[0]!]))]
+    this.where = allOf(skimmed)
+    this.top = top
+  }
+
+  /** Whether the row is surely not in the result. */
+  rulesOut(row: EntryReader, definition: Definition): boolean {
+    const { where, top, losses } = this
+    if ((losses > lossesMax / 2 && ++this.rows % sampleEvery > 0) || isOutdated(row, definition)) return false
+    const fields = someFields(row, this.names)
+    const isOut = fields !== undefined && (where?.test(fields) === false || top?.excludes(fields) === true)
+    this.losses = isOut ? Math.max(0, losses - 1) : Math.min(lossesMax, losses + 2)
+    // A guest has no other base for a draft on this document. A peer looks into its store.
+    if (isOut && definition.isOfGuest) noteRead(row, fields, definition)
+    return isOut
+  }
+}
