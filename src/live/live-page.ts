@@ -320,7 +320,8 @@ class Page implements LivePage, FramedPage {
       this.show()
       this.history = historyShownBy(state.name)
       this.joins.shown(0)
-      if (!this.feed.isOpen || this.isWide || !this.feed.ranges.covers(this.ranges)) await this.openFeed()
+      // Only a read changes the ranges of a query.
+      if (!this.feed.isOpen || this.isWide || !this.feed.ranges.covers(this.rangesOf(reading))) await this.openFeed()
     } finally {
       this.isReading = false
       core.release(state.name)
@@ -392,8 +393,8 @@ class Page implements LivePage, FramedPage {
     for (const query of this.queries.values()) this.due.add(query)
   }
 
-  private get ranges(): RangeSet {
-    const whole = [...this.queries.values()].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
+  private rangesOf(queries: Iterable<LiveQuery>): RangeSet {
+    const whole = [...queries].filter(query => this.host.frames?.results?.isWhole(query) ?? true)
     return new RangeSet(whole.flatMap(query => query.ranges.ranges))
   }
 
@@ -401,7 +402,7 @@ class Page implements LivePage, FramedPage {
   private async openFeed(): Promise<void> {
     this.isWide = false
     this.writes.doubt()
-    await this.patiently(() => this.feed.open(this.ranges, this.version))
+    await this.patiently(() => this.feed.open(this.rangesOf(this.queries.values()), this.version))
     this.queue = []
   }
 

@@ -3,7 +3,7 @@
 import { EntryReader } from '../../core-ports/entries.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
 import type { DraftDocuments } from '../../database/collection-layer.ts'
-import { collectionIn, decodeCatalog } from '../format/catalog.ts'
+import { collectionAt } from '../format/known-catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
 import { digestsOf } from '../schema/drawn-ids.ts'
@@ -17,8 +17,7 @@ export const draftDocuments = (recent: RecentDocuments): DraftDocuments => ({
   settle: (name, outcome) => recent.settle(name, outcome),
   partsOf: document => digestsOf(document).parts,
   async read(collection, ids, entriesOf, versionMax = Number.POSITIVE_INFINITY) {
-    const catalog = onlyOf(await entriesOf([catalogKey]))
-    const found = catalog && collectionIn(decodeCatalog(catalog.bytes, catalog.valueFrom, catalog.valueTo), collection)
+    const found = collectionAt(onlyOf(await entriesOf([catalogKey])), collection)
     const documents: (Fields | undefined)[] = []
     if (found === undefined || found.version > versionMax) return documents
     for (let at = 0; at < ids.length; at += keysAtOnce) {

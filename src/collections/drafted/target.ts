@@ -5,7 +5,7 @@
 import { onlyOf } from '../../core-ports/own-row.ts'
 import type { DraftCall, DraftTarget } from '../../database/collection-layer.ts'
 import { unpackOperators } from '../../database/drafted-operators.ts'
-import { collectionIn, decodeCatalog } from '../format/catalog.ts'
+import { collectionAt } from '../format/known-catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
 import { fieldOf, isRecord, isSame, withoutFieldAt, withoutUndefined } from '../format/values.ts'
@@ -49,8 +49,7 @@ export function targetOf(
     document: `${version} ${documentName(name, id)}`,
     needsBase: needsBase(definition, packed),
     async read(entriesOf) {
-      const catalog = onlyOf(await entriesOf([catalogKey]))
-      const found = catalog && collectionIn(decodeCatalog(catalog.bytes, catalog.valueFrom, catalog.valueTo), name)
+      const found = collectionAt(onlyOf(await entriesOf([catalogKey])), name)
       return found && inVersion(onlyOf(await entriesOf([keyIn(found.number, encodeId(id, key))])))
     },
     takeShown() {

@@ -18,6 +18,7 @@ import {
   type StoredIndex,
 } from './catalog.ts'
 import { catalogKey, prefixOf } from './layout.ts'
+import type { StoredBytes } from './stored-document.ts'
 
 export interface KnownCatalog {
   readonly catalog: Catalog
@@ -26,6 +27,26 @@ export interface KnownCatalog {
 }
 
 const none: KnownCatalog = { catalog: emptyCatalog, at: timestamp(0) }
+
+interface Decoded {
+  readonly bytes: Uint8Array
+  readonly catalog: Catalog
+}
+
+/** Each draft and each preview begins without a memory, and would decode all collections again. */
+let lastOfAll: Decoded | undefined
+
+/** Decodes the entry, unless it has the bytes of `last`, or of the catalog decoded before. */
+function decodedOnce({ bytes, valueFrom, valueTo }: StoredBytes, last?: Decoded): Decoded {
+  for (const one of [last, lastOfAll])
+    if (one && compareParts(bytes, valueFrom, valueTo, one.bytes, 0, one.bytes.length) === 0) return one
+  lastOfAll = { bytes: copyBytes(bytes, valueFrom, valueTo), catalog: decodeCatalog(bytes, valueFrom, valueTo) }
+  return lastOfAll
+}
+
+/** @param entry That of `catalogKey`. */
+export const collectionAt = (entry: StoredBytes | undefined, name: string): StoredCollection | undefined =>
+  entry && collectionIn(decodedOnce(entry).catalog, name)
 
 export class CatalogMemory {
   /** For clients of a host: whether they see only the collections of its rules at the moment. */
@@ -39,7 +60,7 @@ export class CatalogMemory {
   readonly checked = new WeakSet<StoredIndex>()
   private known: KnownCatalog | undefined
   private knownIn = ''
-  private last: { readonly bytes: Uint8Array; readonly catalog: Catalog } | undefined
+  private last: Decoded | undefined
 
   constructor(newest?: KnownCatalog, timeline = () => '', isFiltered?: () => boolean) {
     this.isFiltered = isFiltered
@@ -92,11 +113,8 @@ export class CatalogMemory {
   }
 
   /** A catalog that the transaction has written has no version by which to recognize it. */
-  private decoded({ bytes, valueFrom, valueTo }: EntryReader): Catalog {
-    const { last } = this
-    if (last !== undefined && compareParts(bytes, valueFrom, valueTo, last.bytes, 0, last.bytes.length) === 0)
-      return last.catalog
-    this.last = { bytes: copyBytes(bytes, valueFrom, valueTo), catalog: decodeCatalog(bytes, valueFrom, valueTo) }
+  private decoded(entry: EntryReader): Catalog {
+    this.last = decodedOnce(entry, this.last)
     return this.last.catalog
   }
 }

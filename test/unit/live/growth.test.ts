@@ -1,0 +1,58 @@
+/** The work of one write does not grow with results and collections that it does not concern. */
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import { nodeRandom } from '../../../platform/node/host.ts'
+import { createDatabase } from '../../../src/assembly/create-database.ts'
+import { ByteReader } from '../../../src/base/byte-codec.ts'
+import { collection } from '../../../src/collections/define.ts'
+import { collectionLayer } from '../../../src/collections/layer.ts'
+import { RangeSet } from '../../../src/core-ports/range-set.ts'
+import { openDrafts } from '../../../src/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import { createLivePage } from '../../../src/live/live-page.ts'
+import { openLoneCore } from '../../support/lone-core.ts'
+
+const notes = collection({ schema: z.object({ id: z.number(), text: z.string() }), key: 'id' })
+
+afterEach(() => void vi.restoreAllMocks())
+
+async function open(count = 0) {
+  const collections = { notes, ...Object.fromEntries(Array.from({ length: count }, (_, i) => [`other${i}`, notes])) }
+  const core = await openLoneCore()
+  const layers = { collections: collectionLayer(collections), live: createLivePage }
+  const db = createDatabase<typeof collections>(core, undefined, layers)
+  onTestFinished(() => db.close())
+  return { core, db }
+}
+
+it('after a write, only the function that ran again is compared with the feed', async () => {
+  const { db } = await open()
+  const results = Array.from({ length: 200 }, (_, key) => db.live([key], state => state.get(key)))
+  for (const result of results) result.subscribe(() => {})
+  await Promise.all(results.map(({ ready }) => ready))
+  const covers = vi.spyOn(RangeSet.prototype, 'covers')
+  await db.put(7, 'new')
+  expect(results[7]!.current).toBe('new')
+  expect(covers.mock.calls.flatMap(([{ ranges }]) => ranges).length).toBe(1)
+})
+
+async function numbersDecodedByDrafts(collections: number): Promise<number> {
+  const { core, db } = await open(collections)
+  const outbox = await openFileOutbox(createMemoryDirectory(), nodeRandom)
+  await openDrafts(db, { core, outbox, mutators: {}, random: nodeRandom })
+  for (const one of Object.values(db.collections)) await one.put({ id: 1, text: '' })
+  const list = db.collections.notes.live()
+  list.subscribe(() => {})
+  await list.ready
+  await db.draft.notes.update(1, { text: 'first' }).committed
+  const decode = vi.spyOn(ByteReader.prototype, 'varint').mockClear()
+  for (const text of 'abc') await db.draft.notes.update(1, { text }).committed
+  expect(await db.collections.notes.get(1)).toMatchObject({ text: 'c' })
+  return decode.mock.calls.length
+}
+
+it('a draft decodes about as much with 100 collections as with 10', async () => {
+  const many = await numbersDecodedByDrafts(100)
+  expect(many).toBeLessThan(1.2 * (await numbersDecodedByDrafts(10)))
+})
