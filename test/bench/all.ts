@@ -19,12 +19,12 @@ interface Run {
 const embedded = 'harmonydb,harmonydb-pessimistic,lmdb,better-sqlite3'
 
 const runs: Readonly<Record<string, Run>> = {
-  'app-chromium': { suite: 'app', flags: { browser: 'chromium' }, minutes: 5 },
-  documents: { suite: 'documents', flags: {}, minutes: 1 },
+  'app-chromium': { suite: 'app', flags: { browser: 'chromium' }, minutes: 10 },
+  documents: { suite: 'documents', flags: {}, minutes: 2 },
   start: { suite: 'start', flags: {}, minutes: 8 },
   storage: { suite: 'storage', flags: { rounds: '5' }, minutes: 8 },
   scale: { suite: 'storage', flags: { scale: true }, minutes: 10 },
-  'app-firefox': { suite: 'app', flags: { browser: 'firefox' }, minutes: 7 },
+  'app-firefox': { suite: 'app', flags: { browser: 'firefox' }, minutes: 16 },
   transactions: {
     suite: 'transactions',
     flags: { rounds: '3', seconds: '1', engines: embedded, cases: transactionCaseNames.join(',') },

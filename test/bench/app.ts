@@ -4,6 +4,7 @@
  */
 import { inNewBrowser, installedBrowsers } from './app/browsers.ts'
 import { bundleApp } from './app/bundles.ts'
+import { isOffline, withOtherOffline, withoutOffline } from './app/offline.ts'
 import { type Gzipped, gzipped } from './app/site.ts'
 import { takeTurn, visitCaseNames } from './app/turn.ts'
 import { draftCaseNames, workCaseNames } from './app/work.ts'
@@ -13,6 +14,7 @@ import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 export const appCaseNames: readonly string[] = [...visitCaseNames, ...workCaseNames, ...draftCaseNames]
 export const appEngineNames: readonly string[] = [
   'harmonydb',
+  'harmonydb-offline',
   'harmonydb-url',
   'harmonydb-shared',
   'dexie',
@@ -22,12 +24,17 @@ export const appEngineNames: readonly string[] = [
 /** The VFS opfs-sahpool keeps its files open, so a second tab cannot open them. */
 const isImpossible = (name: string, engine: string): boolean => name === 'second-tab' && engine === 'sqlite-wasm'
 
+/** These cases set `offline` themselves, so one turn of each build is enough. */
+const measuresDrafts = (engine: string): boolean => engine.startsWith('harmonydb') && !isOffline(engine)
+
 export async function reportApp(options: SuiteOptions, sizes: readonly number[]): Promise<Report> {
   const { progress, rounds } = options
   let failures = 0
   const sites = new Map<string, Gzipped>()
-  for (const engine of options.engines.filter(name => options.isChosen || name !== 'harmonydb-shared')) {
-    const files = await bundleApp(options, engine)
+  for (const engine of withOtherOffline(options.engines).filter(
+    name => options.isChosen || name !== 'harmonydb-shared',
+  )) {
+    const files = await bundleApp(options, withoutOffline(engine))
     if (typeof files !== 'string') sites.set(engine, gzipped(files))
     else {
       progress(`skipping ${engine}: ${files}`)
@@ -44,7 +51,7 @@ export async function reportApp(options: SuiteOptions, sizes: readonly number[])
       for (let round = 1; round <= rounds; round++) {
         for (const engine of rotated(engines, round)) {
           const cases = options.cases.filter(
-            name => !isImpossible(name, engine) && (engine.startsWith('harmonydb') || !draftCaseNames.includes(name)),
+            name => !isImpossible(name, engine) && (measuresDrafts(engine) || !draftCaseNames.includes(name)),
           )
           if (cases.length === 0) continue
           progress(`round ${round} of ${rounds}, ${records} documents, ${browser}: ${engine}`)

@@ -4,9 +4,11 @@ import { pathToFileURL } from 'node:url'
 import type * as harmonydb from '../../platform/node/entry.ts'
 import { openHarmonyNotes } from './app/harmonydb.ts'
 import type { Note, Notes } from './app/notes.ts'
+import { isOffline } from './app/offline.ts'
+import type { Times } from './app/passes.ts'
 import { noteSchema } from './app/schema.ts'
 import { createNotes, notesOf, rowOf, statements } from './app/sql.ts'
-import { runWork, type Times } from './app/work.ts'
+import { runWork } from './app/work.ts'
 import { openSqliteFile } from './stores/peers.ts'
 import { NotInstalled, type OpenedFrom } from './stores/store.ts'
 
@@ -18,14 +20,17 @@ export interface DocumentsTask extends OpenedFrom {
 export type DocumentsEnding = { readonly times: Times } | { readonly message: string; readonly notInstalled: boolean }
 
 /** In Node, the calls of a case in the suite `app` would take only a few milliseconds. */
-const repeats = 10
+const passesMax = 18
 
-async function openHarmony({ modulePath, dir }: OpenedFrom): Promise<Notes & { close(): unknown }> {
+async function openHarmony({ modulePath, dir, engine }: DocumentsTask): Promise<Notes & { close(): unknown }> {
   if (!existsSync(modulePath)) throw new NotInstalled(`${modulePath} does not exist; run npm run build`)
-  return openHarmonyNotes((await import(pathToFileURL(modulePath).href)) as typeof harmonydb, { storage: { dir } })
+  return openHarmonyNotes((await import(pathToFileURL(modulePath).href)) as typeof harmonydb, {
+    storage: { dir },
+    offline: isOffline(engine),
+  })
 }
 
-/** Like HarmonyDB, it validates each note that it stores, and none that it reads. */
+/** Like HarmonyDB, it validates each note that it inserts, and none that it reads. */
 function openSqlite(from: OpenedFrom): Notes & { close(): unknown } {
   const db = openSqliteFile(from)
   db.exec(createNotes)
@@ -36,6 +41,8 @@ function openSqlite(from: OpenedFrom): Notes & { close(): unknown } {
     return (...values: unknown[]): unknown[] => statement.all(...values)
   }
   const [get, all, page, count] = [statements.get, statements.all, statements.page, statements.count].map(query)
+  const [search, firstByTitle] = [statements.search, statements.firstByTitle].map(query)
+  const renaming = db.prepare(statements.rename)
   const notMeasured = (): never => {
     throw new Error('the suite documents does not have this case')
   }
@@ -46,9 +53,10 @@ function openSqlite(from: OpenedFrom): Notes & { close(): unknown } {
     all: () => notesOf(all!()),
     page: list => notesOf(page!(list)),
     count: () => Number(count!()[0]),
-    rename: notMeasured,
+    rename: (id, title) => renaming.run(title, id),
+    search: text => notesOf(search!(text)),
+    firstByTitle: () => notesOf(firstByTitle!()),
     countBefore: notMeasured,
-    search: notMeasured,
     followNewest: notMeasured,
     close: () => db.close(),
   }
@@ -58,7 +66,9 @@ async function run(task: DocumentsTask): Promise<DocumentsEnding> {
   try {
     mkdirSync(task.dir, { recursive: true })
     const notes = await (task.engine === 'better-sqlite3' ? openSqlite(task) : openHarmony(task))
-    const { times } = await runWork(notes, task.records, task.cases, repeats)
+    // A trial with few notes stays short.
+    const passes = Math.min(passesMax, 1 + Math.ceil(task.records / 1000))
+    const { times } = await runWork(notes, task.records, task.cases, passes)
     await notes.close()
     return { times }
   } catch (error) {

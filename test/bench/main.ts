@@ -294,12 +294,14 @@ storage-browser
 
 app (not on Windows)
   Engines: ${appEngineNames.join(', ')}
+    harmonydb-offline: with offline: true; its rows begin with "offline:"
     harmonydb-shared: with shared tabs in every case; it runs only if it is named
     dexie and sqlite-wasm need npm ci --prefix test/bench/browser-peers; else they are skipped.
   Cases: ${appCaseNames.join(', ')}
     The first five are the time until a page has its first rows.
     first-visit-slow  the browser gets a quarter of the time, and the line has 10 Mbit/s
     longest-task      the longest stall of the page's thread while the documents are stored
+    Cases with calls report NAME-cold for the first ones, and NAME-warm for the last.
     --seconds N is the quiet time before reload. Lines of --json have ms and ratio instead of rates.
 
 documents

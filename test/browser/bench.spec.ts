@@ -90,7 +90,14 @@ test('app: visits, reloads and calls are measured from the page', async () => {
   const dir = test.info().outputPath('longer-than-the-path-of-a-socket-'.repeat(4))
   const { status, out, err } = await bench('app', ...tiny, ...chosen, '--dir', dir)
   expect(status, err).toBe(0)
-  expect(Array.from(out.matchAll(/^\| (\S+) +\| [\d.]+ ms/gm), row => row[1])).toEqual(names)
+  expect(Array.from(out.matchAll(/^\| (\S+) +\| [\d.]+ ms/gm), row => row[1])).toEqual([
+    ...names.slice(0, 3),
+    // With so few notes, the cases with batches have only one pass.
+    'insert-1000-cold',
+    ...['page-50', 'sort-20', 'insert-until-live'].flatMap(name => [`${name}-cold`, `${name}-warm`]),
+    'delete-1000-cold',
+    'drafts-longest-task',
+  ])
 })
 
 test('start: an app that Vite has built is measured beside the floor', async () => {

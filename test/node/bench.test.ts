@@ -74,22 +74,29 @@ test('all: goes on after a run has failed, and keeps the table and the lines of 
   const dir = mkdtempSync(join(tmpdir(), 'harmonydb-bench-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
   // The suite `threads` refuses this engine.
-  const chosen = ['--cases', 'threads,documents', '--engine', 'harmonydb', '--module', built.index]
+  const chosen = ['--cases', 'threads,documents', '--engines', 'harmonydb,harmonydb-offline', '--module', built.index]
   const { status, err } = await bench('all', ...tiny, ...chosen, '--out', dir)
   expect(status, err).toBe(1)
   expect(err).toMatch(/Failed: threads\n$/)
   const read = (name: string): string => readFileSync(join(dir, name), 'utf8')
   expect(read('threads.log')).toContain('there is no engine harmonydb')
-  expect(read('documents.md')).toMatch(/\| page-50 +\| [\d.]+ ms/)
+  expect(read('documents.md')).toMatch(/\| offline: page-50-warm +\| [\d.]+ ms/)
   const lines = parsed(read('documents.jsonl'))
-  expect(lines.map(line => line.case)).toEqual([
-    'insert-1000',
+  const repeated = [
     'insert-one',
+    'update-one',
     'get',
     'page-50',
     'read-all',
+    'filter-all',
+    'sort-20',
     'page-named',
     'page-planned',
+  ]
+  const names = ['insert-1000-cold', ...repeated.flatMap(name => [`${name}-cold`, `${name}-warm`])]
+  expect(lines).toMatchObject([
+    ...names.map(name => ({ case: name })),
+    ...names.map(name => ({ case: name, offline: true })),
   ])
   for (const line of lines) {
     expect(line).toMatchObject({ suite: 'documents', engine: 'harmonydb', records: 200, rounds: 1 })

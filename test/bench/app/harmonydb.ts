@@ -6,13 +6,13 @@ import { noteSchema } from './schema.ts'
 export async function openHarmonyNotes(
   { collection, open }: Pick<typeof harmonydb, 'collection' | 'open'>,
   {
-    drafts,
+    offline,
     ...options
-  }: { readonly tabs?: 'shared'; readonly drafts?: string; readonly storage?: { readonly dir: string } },
+  }: { readonly tabs?: 'shared'; readonly offline?: string | boolean; readonly storage?: { readonly dir: string } },
 ): Promise<Notes & { close(): Promise<void> }> {
   const indexes = { byList: ['list', 'at'], byAt: ['at'] } as const
   const collections = { notes: collection({ schema: noteSchema, key: 'id', indexes }) }
-  const db = await open({ name: 'app', collections, ...options, ...(drafts && { offline: true }) })
+  const db = await open({ name: 'app', collections, ...options, ...(offline && { offline: true }) })
   const { notes } = db.collections
   const since05: Pick<Notes, 'plannedPage' | 'firstByTitle' | 'deleteBetween'> = {
     plannedPage: list => notes.find({ where: { list }, orderBy: 'at', limit: pageLength }),

@@ -5,9 +5,10 @@ import type { Tab } from '../../engines/driver/tab.ts'
 import { median } from '../measure.ts'
 import type { SuiteOptions } from '../suite-options.ts'
 import { useStorageAndWorker } from './browsers.ts'
+import { isOffline } from './offline.ts'
 import type { AppPage } from './page.ts'
 import { type Gzipped, type Site, startSite } from './site.ts'
-import { draftCaseNames, workCaseNames } from './work.ts'
+import { draftCaseNames } from './work.ts'
 
 /** The cases that end with the first rows of a page. */
 export const visitCaseNames = ['first-visit', 'first-visit-slow', 'reload', 'reload-after-writes', 'second-tab']
@@ -70,8 +71,14 @@ async function emptyTab(turn: Turn, site: Site): Promise<Tab> {
 
 const firstRowsMs = (tab: Tab, stored: number): Promise<number> => tab.run(stored => app.firstRowsMs(stored), stored)
 
+const addressOf = (engine: string, isShared: boolean, hasOffline = isOffline(engine)): string =>
+  `app.html?${new URLSearchParams({
+    ...((isShared || engine === 'harmonydb-shared') && { tabs: 'shared' }),
+    ...(hasOffline && { offline: 'yes' }),
+  })}`
+
 async function visit({ engine }: Turn, tab: Tab, stored: number, isShared = false): Promise<number> {
-  await tab.goto(isShared || engine === 'harmonydb-shared' ? 'app.html?tabs=shared' : 'app.html')
+  await tab.goto(addressOf(engine, isShared))
   return firstRowsMs(tab, stored)
 }
 
@@ -85,7 +92,7 @@ async function useApp(turn: Turn, site: Site): Promise<void> {
     let worked: Awaited<ReturnType<AppPage['work']>>
     while (worked === undefined) worked = await tab.run((count, cases) => app.work(count, cases), count, cases)
     const { times, stored } = worked
-    for (const name of workCaseNames) if (name in times) onTime(name, times[name]!)
+    for (const [name, ms] of Object.entries(times)) onTime(name, ms)
     await comeBack(turn, site, tab, stored)
   }
   await tab.close()
@@ -93,7 +100,7 @@ async function useApp(turn: Turn, site: Site): Promise<void> {
 
 async function useDrafts(turn: Turn, site: Site): Promise<void> {
   const tab = await emptyTab(turn, site)
-  await tab.goto(`app.html?drafts=yes${turn.engine === 'harmonydb-shared' ? '&tabs=shared' : ''}`)
+  await tab.goto(addressOf(turn.engine, false, true))
   await firstRowsMs(tab, 0)
   const times = await tab.run(() => app.importDrafts())
   for (const name of draftCaseNames) if (turn.cases.includes(name)) turn.onTime(name, times[name]!)
@@ -123,7 +130,7 @@ async function comeBack(turn: Turn, site: Site, tab: Tab, storedBefore: number):
     onTime('reload', median(times))
   }
   if (cases.includes('second-tab')) {
-    await tab.run(() => history.replaceState(null, '', '?tabs=shared'))
+    await tab.run(address => history.replaceState(null, '', address), addressOf(turn.engine, true))
     await reload()
     const second = await emptyTab(turn, site)
     onTime('second-tab', await visit(turn, second, stored, true))

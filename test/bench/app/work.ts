@@ -1,5 +1,6 @@
 /** The cases that call an open collection, in a page or in Node. Every result is checked. */
 import { listCount, type Note, type Notes, noteOf, pageLength, sortedLength } from './notes.ts'
+import { coldAndWarm, type Times, timePasses } from './passes.ts'
 
 /** In the order in which they run. Reads come before the writes that change their results. */
 export const workCaseNames = [
@@ -24,10 +25,8 @@ type WorkCase = (typeof workCaseNames)[number]
 /** They need a database with `offline`. */
 export const draftCaseNames = ['drafts-5000', 'drafts-longest-task']
 
-/** Milliseconds for one call, by case. */
-export type Times = Record<string, number>
-
 const batchLength = 1000
+const writesPerPass = 250
 /** The shortest interval that browsers keep up. */
 const tickMs = 4
 
@@ -94,45 +93,42 @@ export async function importDrafts(notes: Notes, count = 5000, atOnce = 250): Pr
 }
 
 /** The same pages in both forms. They take turns, so that neither warms the other up. */
-async function timePlanning({ page, plannedPage }: Notes, count: number, rounds: number): Promise<Times> {
-  const times: Times = {}
-  if (plannedPage === undefined) return times
-  const forms = Object.entries({ 'page-named': page, 'page-planned': plannedPage })
-  for (let round = 0; round < rounds; round++) {
-    for (const [name, read] of forms.reverse()) {
-      const startMs = performance.now()
-      for (let list = 0; list < listCount; list++) checkPage(await read(list), list, count)
-      times[name] = (times[name] ?? 0) + (performance.now() - startMs) / (rounds * listCount)
-    }
+async function timePlanning({ page, plannedPage }: Notes, count: number, passes: number): Promise<Times> {
+  if (plannedPage === undefined) return {}
+  const named = { read: page, ms: [] as number[] }
+  const planned = { read: plannedPage, ms: [] as number[] }
+  for (let pass = 0; pass < passes; pass++) {
+    for (const { read, ms } of pass % 2 === 0 ? [planned, named] : [named, planned])
+      ms.push(...(await timePasses(1, listCount, async list => checkPage(await read(list), list, count))))
   }
-  return times
+  return { ...coldAndWarm('page-named', named.ms), ...coldAndWarm('page-planned', planned.ms) }
 }
 
 /**
  * Fills an empty collection with `count` notes, and runs the chosen cases.
- * @param repeats Multiplies the number of calls in each case after the filling.
- * @returns The mean time of each, and how many notes there are in the end.
+ * @returns Their times, and how many notes there are in the end.
  */
 export async function runWork(
   notes: Notes,
   count: number,
   cases: readonly string[],
-  repeats = 1,
+  passes = 6,
 ): Promise<{ times: Times; stored: number }> {
   const times: Times = {}
-  const time = async (name: WorkCase, calls: number, call: (i: number) => Promise<unknown>): Promise<void> => {
-    if (!cases.includes(name)) return
-    const startMs = performance.now()
-    for (let i = 0; i < calls * repeats; i++) await call(i)
-    times[name] = (performance.now() - startMs) / (calls * repeats)
+  const time = async (name: WorkCase, calls: number, call: (i: number) => Promise<unknown>, length = passes) => {
+    if (cases.includes(name)) Object.assign(times, coldAndWarm(name, await timePasses(length, calls, call)))
   }
-  const load = (): Promise<void> => insertRange(notes, 0, count, count)
-  const loadMs = performance.now()
+  const batches = Math.ceil(count / batchLength)
+  const load = async (): Promise<void> => {
+    const startOf = (batch: number): number => Math.min(count, batch * batchLength)
+    const batchesMs = await timePasses(batches, 1, i => insertRange(notes, startOf(i), startOf(i + 1), count))
+    const scaled = batchesMs.map((ms, i) => (ms * batchLength) / (startOf(i + 1) - startOf(i)))
+    if (cases.includes('insert-1000')) Object.assign(times, coldAndWarm('insert-1000', scaled))
+  }
   if (cases.includes('longest-task')) times['longest-task'] = await longestStallMs(load)
   else await load()
-  if (cases.includes('insert-1000')) times['insert-1000'] = ((performance.now() - loadMs) * batchLength) / count
 
-  await time('get', 2000, async i => {
+  await time('get', 1000, async i => {
     const id = (i * 31) % count
     need((await notes.get(id))?.id === id, 'get')
   })
@@ -142,11 +138,11 @@ export async function runWork(
   for (let id = 0; id < count; id++) if (noteOf(id, count).at < count / 2) early++
   await time('count-half', 5, async () => need((await notes.countBefore(count / 2)) === early, 'count-half'))
   const last = noteOf(count - 1, count)
-  await time('read-all', 2, async () => {
+  await time('read-all', 1, async () => {
     const all = await notes.all()
     need(all.length === count && all.at(-1)?.body === last.body, 'read-all')
   })
-  await time('filter-all', 2, async () => {
+  await time('filter-all', 1, async () => {
     const found = await notes.search(last.title)
     need(found.length === 1 && found[0]?.id === last.id, 'filter-all')
   })
@@ -154,23 +150,26 @@ export async function runWork(
   if (firstByTitle !== undefined && cases.includes('sort-20')) {
     const titles = Array.from({ length: count }, (_, id) => noteOf(id, count).title)
     const first = titles.sort().slice(0, sortedLength).join()
-    await time('sort-20', 3, async () =>
+    await time('sort-20', 1, async () =>
       need((await firstByTitle()).map(note => note.title).join() === first, 'sort-20'),
     )
   }
   if (cases.includes('page-named') || cases.includes('page-planned'))
-    Object.assign(times, await timePlanning(notes, count, 6 * repeats))
+    Object.assign(times, await timePlanning(notes, count, passes))
 
   let stored = count
-  await time('insert-one', 200, async () => notes.insert(noteOf(stored++, count)))
-  await time('update-one', 200, async i => notes.rename(i % count, `changed ${i % count}`))
-  if (cases.includes('update-one')) need((await notes.get(1))?.title === 'changed 1', 'update-one')
+  await time('insert-one', writesPerPass, async () => notes.insert(noteOf(stored++, count)))
+  await time('update-one', writesPerPass, async i => notes.rename(i % count, `changed ${i}`))
+  if (cases.includes('update-one')) {
+    const i = writesPerPass * passes - 1
+    need((await notes.get(i % count))?.title === `changed ${i}`, 'update-one')
+  }
   if (cases.includes('insert-until-live')) {
     let onShown = (): void => {}
     const stop = notes.followNewest(newest => {
       if (newest?.[0]?.id === stored - 1) onShown()
     })
-    await time('insert-until-live', 100, () => {
+    await time('insert-until-live', 50, () => {
       const id = stored++
       const shown = new Promise<void>(resolve => (onShown = resolve))
       return Promise.all([shown, notes.insert({ ...noteOf(id, count), at: id })])
@@ -178,9 +177,9 @@ export async function runWork(
     stop()
   }
   if (deleteBetween !== undefined && cases.includes('delete-1000')) {
-    const calls = Math.min(5, Math.ceil(count / batchLength))
-    stored -= await notes.countBefore(calls * repeats * batchLength)
-    await time('delete-1000', calls, async i => deleteBetween(i * batchLength, (i + 1) * batchLength))
+    const calls = Math.min(passes, batches)
+    stored -= await notes.countBefore(calls * batchLength)
+    await time('delete-1000', 1, async i => deleteBetween(i * batchLength, (i + 1) * batchLength), calls)
   }
   need((await notes.count()) === stored, 'the number of notes after all writes')
   return { times, stored }
