@@ -93,16 +93,16 @@ class FileOutbox implements Outbox {
     return (record as Extract<OutboxRecord, { type: 'draft' }>).draft
   }
 
-  async drafts(): Promise<readonly StoredDraft[]> {
+  async drafts(after = 0): Promise<readonly StoredDraft[]> {
     this.assertOpen()
     const { drafts } = await this.load()
     // The caller was told that these were not stored.
-    return [...drafts.values()].filter(({ serial }) => !this.failed.includes(serial))
+    return [...drafts.values()].filter(({ serial }) => serial > after && !this.failed.includes(serial))
   }
 
   async renumber(from: number, after: number): Promise<readonly StoredDraft[]> {
     await this.write(({ next }) => ({ type: 'shift', serial: from, by: Math.max(next, after + 1) - from }))
-    return (await this.drafts()).filter(({ serial }) => serial >= from)
+    return this.drafts(from - 1)
   }
 
   async keepDefaults({ serial }: StoredDraft, defaults: StoredDefaults): Promise<StoredDefaults | undefined> {

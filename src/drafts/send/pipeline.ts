@@ -52,6 +52,8 @@ export interface SentDrafts extends Machine<Call> {
 
 export interface PipelineHost {
   readonly outbox: Outbox
+  /** The outbox has only refused drafts up to this serial, so it is read from there on. */
+  readonly refused: { upTo: number }
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
   readonly life: SentDrafts
@@ -191,7 +193,14 @@ export class Pipeline {
     this.isWoken = false
     const after = this.queue.at(-1)?.serial ?? 0
     const expected = after > 0 ? [] : [...this.host.life.state.undecided.added].filter(({ stored }) => stored)
-    const found = await this.host.outbox.drafts(after)
+    const { refused } = this.host
+    // An outbox that the browser has cleared may count from the start again.
+    if (expected.some(({ stored }) => stored!.serial <= refused.upTo)) refused.upTo = 0
+    const found = await this.host.outbox.drafts(Math.max(after, refused.upTo))
+    for (const { reason, serial } of after > 0 ? [] : found) {
+      if (reason === undefined) break
+      refused.upTo = serial
+    }
     const known = this.queue.length
     for (const draft of found) if (draft.reason === undefined && draft.serial > after) this.queue.push(draft)
     const read = this.queue.slice(known)

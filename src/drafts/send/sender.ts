@@ -87,6 +87,7 @@ export class Sender {
   private state: State = { type: 'idle' }
   /** The channel of the last pipeline. It stays valid while `Outbox.attempted` has this value. */
   private kept: { readonly channel: DraftChannel; attempted: number } | undefined
+  private readonly refused = { upTo: 0 }
   /** The retries since a draft was last decided, or the cluster came back. */
   private retries = 0
   /** The limit or the code of the last failure. */
@@ -252,6 +253,7 @@ export class Sender {
   private newPipeline(): Pipeline {
     return new Pipeline({
       ...this.options,
+      refused: this.refused,
       watermark: this.watermark,
       recordOf: draft => this.recordOf(draft),
       isProbing: this.isProbing,
