@@ -135,7 +135,9 @@ export class DraftDriver implements SentDrafts {
     this.holdups = holdups
     this.ids = new ShownIds(this, documents, elsewhere)
     this.sender = new Sender({ db, core, outbox, newSerials, mutators, life: this, holdups, elsewhere, room })
+    const revisions = { count: 0 }
     this.callHost = {
+      revisions,
       dismiss: call => this.dismiss(call),
       withdraw: call => this.withdraw(call),
       supersede: (call, former) => this.supersede(call, former),
@@ -153,6 +155,7 @@ export class DraftDriver implements SentDrafts {
     this.previewHost = {
       watermark: this.sender.watermark,
       newSerials,
+      revisions,
       mutators,
       elsewhere,
       state: this.state,

@@ -68,12 +68,6 @@ export class OwnWrites {
   private present: WritesThen | undefined
   /** Positions in `byKey`, in the order of their keys. Undefined until needed. */
   private order: number[] | undefined
-  private readonly isLimited: boolean
-
-  /** @param isLimited False for those of many transactions, which are never committed together. */
-  constructor(isLimited = true) {
-    this.isLimited = isLimited
-  }
 
   get size(): number {
     return this.byKey.size + this.addedCount
@@ -132,7 +126,7 @@ export class OwnWrites {
   set(op: CoreOp): void {
     const known = this.byKey.get(op.key)
     const bytes = this.bytes + growth(op, known)
-    if (this.isLimited) assertRoom(this.size + (known === undefined ? 1 : 0), bytes)
+    assertRoom(this.size + (known === undefined ? 1 : 0), bytes)
     this.keep(op, true)
     this.bytes = bytes
   }
@@ -155,7 +149,7 @@ export class OwnWrites {
       bytes += growth(op, known)
       if (known === undefined) keys++
     }
-    if (this.isLimited) assertRoom(keys, bytes)
+    assertRoom(keys, bytes)
     for (const addition of additions) this.keepAddition(addition)
     for (const { op, isChange } of changes) this.keep(op, isChange)
     this.bytes = bytes
@@ -195,11 +189,6 @@ export class OwnWrites {
       order.splice(place, 0, next)
     }
     return order.map(at => ops[at]!)
-  }
-
-  /** As `WritesThen.within`. */
-  within(from: Uint8Array | undefined, to: Uint8Array | undefined): CoreOp[] {
-    return this.now.within(from, to)
   }
 }
 

@@ -19,7 +19,7 @@ import { codeOf } from '../format/refusal.ts'
 import { type Author, decodeAuthor } from '../outbox/author.ts'
 import type { NewDraft, StoredDraft } from '../outbox/outbox.ts'
 import { type Claim, claimIn, type Inserted } from './claims.ts'
-import { KeptDefaults } from './kept-defaults.ts'
+import { KeptDefaults, type Revisions } from './kept-defaults.ts'
 import { isDecided } from './machine.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 
@@ -30,6 +30,7 @@ import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
+  readonly revisions?: Revisions
   supersede?(call: Call, former: Draft): Promise<void>
   isSendable?(call: Call): boolean
   /** Why a schema change forbids the draft of an app's mutator to run (D38). */
@@ -70,7 +71,7 @@ export class Call extends Handle implements Draft, Life {
   // What its runs need.
   /** The argument, encoded. */
   readonly bytes: Uint8Array
-  readonly defaults = new KeptDefaults()
+  readonly defaults: KeptDefaults
   /** The async context in which the mutator runs. */
   readonly inContext: InContext
   /** Set if the draft was made inside the function of a transaction. */
@@ -113,6 +114,7 @@ export class Call extends Handle implements Draft, Life {
   constructor(host: CallHost, { id, mutator, args, author }: NewDraft, isOwn: boolean) {
     super()
     this.host = host
+    this.defaults = new KeptDefaults(host.revisions)
     this.bytes = args
     this.id = id
     this.mutator = mutator
@@ -181,13 +183,13 @@ export class Call extends Handle implements Draft, Life {
     return isDecided(this)
   }
 
-  /** Takes what a preview has found. Returns whether that is new. */
-  foresee(found: DraftRefusal | undefined): boolean {
+  /** Takes what a preview has found. */
+  foresee(found: DraftRefusal | undefined): void {
     const refusal = this.isDecided ? undefined : found
-    if (refusal?.code === this.wouldBeRefused?.code && refusal?.reason === this.wouldBeRefused?.reason) return false
+    if (refusal?.code === this.wouldBeRefused?.code && refusal?.reason === this.wouldBeRefused?.reason) return
     this.wouldBeRefused = refusal
     this.copy = undefined
-    return true
+    this.host.revisions!.count++
   }
 
   /** Tells the caller of the commit, if there was one. */

@@ -44,6 +44,14 @@ const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, pa
 const noBase: KeptBase = {}
 const none: Values = { list: [], bytes: new Uint8Array() }
 
+/**
+ * Counts the rare changes to the drafts of one database: a new era, a base from another tab, or
+ * another `wouldBeRefused`. What was computed from many drafts holds while the count stays.
+ */
+export interface Revisions {
+  count: number
+}
+
 export class KeptDefaults {
   /** Grows when runs here are outdated, as when the defaults of another tab replace theirs. */
   era = 0
@@ -54,6 +62,17 @@ export class KeptDefaults {
   /** What the outbox has. */
   private stored = { revision: 0, values: none, base: noBase }
   private saving: Promise<void> | undefined
+  private readonly revisions: Revisions
+
+  constructor(revisions: Revisions = { count: 0 }) {
+    this.revisions = revisions
+  }
+
+  /** Begins the next era. */
+  outdate(): void {
+    this.era++
+    this.revisions.count++
+  }
 
   get isSaved(): boolean {
     return this.values === this.stored.values && this.base === this.stored.base
@@ -128,6 +147,7 @@ export class KeptDefaults {
       this.values = values
       this.era++
     }
+    this.revisions.count++
     // A base that is still to be saved is the newer one.
     this.base = this.base === this.stored.base ? base : { ...base, ...this.base, made: this.base.made ?? base.made }
     this.stored = { revision, values: isEqual ? this.values : values, base }

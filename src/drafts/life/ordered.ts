@@ -9,9 +9,21 @@ export const serialOf = ({ stored }: Serial): number => stored?.serial ?? Number
 export const inSerialOrder = <D extends Serial>(drafts: Iterable<D>): D[] =>
   [...drafts].sort((a, b) => serialOf(a) - serialOf(b))
 
+/** How many drafts two lists have in common at their start. */
+export function commonStart<D>(a: readonly D[], b: readonly D[]): number {
+  let count = 0
+  while (count < a.length && a[count] === b[count]) count++
+  return count
+}
+
 export class Ordered<D extends Serial> {
   /** In the order of `add`, which needs no sorting. */
   readonly added = new Set<D>()
+  /**
+   * Kept while drafts come at the end and leave at the front. Those that have left stay in it, so
+   * only the last `size` count.
+   */
+  private sorted: D[] | undefined
   private list: readonly D[] | undefined
 
   get size(): number {
@@ -20,17 +32,25 @@ export class Ordered<D extends Serial> {
 
   /** The same array until the set changes. */
   get all(): readonly D[] {
-    this.list ??= inSerialOrder(this.added)
+    this.sorted ??= inSerialOrder(this.added)
+    this.list ??= this.sorted.slice(this.sorted.length - this.size)
     return this.list
   }
 
   /** Call it again when the draft has got its serial. */
   add(draft: D): void {
-    this.added.add(draft)
+    const { added, sorted = [] } = this
+    const at = added.has(draft) ? sorted.indexOf(draft, -added.size) : sorted.push(draft) - 1
+    const [before = draft, after = draft] = [sorted[at - 1], sorted[at + 1]]
+    if (serialOf(before) > serialOf(draft) || serialOf(draft) > serialOf(after)) this.sorted = undefined
+    added.add(draft)
     this.list = undefined
   }
 
   delete(draft: D): void {
-    if (this.added.delete(draft)) this.list = undefined
+    const { added, sorted } = this
+    if (!added.delete(draft)) return
+    if (sorted?.at(-added.size - 1) !== draft || sorted.length > 2 * added.size) this.sorted = undefined
+    this.list = undefined
   }
 }

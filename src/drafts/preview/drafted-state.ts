@@ -24,8 +24,8 @@ import type {
 } from '../../core-ports/ports.ts'
 import { opsOfAdditions } from '../../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
-import { OwnWrites } from '../../database/transaction/own-writes.ts'
 import { byKey } from '../../raft-group/additions/addition.ts'
+import type { Steps } from './steps.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
@@ -56,7 +56,7 @@ export class DraftedState implements TransactionCore {
   readonly context: CoreContext = {}
   /** A mutator may lock and schedule, also a guest's: a peer will run it. */
   readonly isPeer = true
-  readonly writes: OwnWrites
+  readonly writes: Pick<Steps, 'get' | 'within'>
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined
   /** The number of pending reads of the committed rows. */
@@ -72,7 +72,7 @@ export class DraftedState implements TransactionCore {
   /** Called with the writes of each transaction. */
   onWrite: (ops: readonly CoreOp[]) => void = () => {}
 
-  constructor({ core, below, snapshot }: CommittedState, writes = new OwnWrites(false)) {
+  constructor({ core, below, snapshot }: CommittedState, writes: DraftedState['writes']) {
     this.core = core
     this.below = below
     this.name = snapshot.name
@@ -284,7 +284,7 @@ function unlessUnreadable(error: unknown): undefined {
   if (!isUnreadable(error)) throw error
 }
 
-const writtenBy = (op: CoreOp): Uint8Array | undefined => (op.type === 'put' ? op.value : undefined)
+export const writtenBy = (op: CoreOp): Uint8Array | undefined => (op.type === 'put' ? op.value : undefined)
 
 const hasValue = ({ value }: ReadKey, now: Uint8Array | undefined): boolean =>
   value === now || (value !== undefined && now !== undefined && equalBytes(value, now))

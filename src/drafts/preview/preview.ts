@@ -9,10 +9,10 @@
  */
 
 import type { Database, DraftRefusal } from '../../api/types.ts'
-import { equalBytes } from '../../base/bytes.ts'
-import { crc32c } from '../../base/checksum.ts'
+import { type ByteRange, equalBytes } from '../../base/bytes.ts'
 import { type ErrorCode, isHarmonyError } from '../../base/errors.ts'
-import { headOf } from '../../core-ports/encoding/document-head.ts'
+import { KeyMap } from '../../base/key-map.ts'
+import { partitionPoint } from '../../base/search.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
@@ -22,19 +22,23 @@ import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
+import type { Revisions } from '../life/kept-defaults.ts'
 import { isPutOrUpsert } from '../life/machine.ts'
+import { commonStart, serialOf } from '../life/ordered.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
-import { type CommittedState, DraftedState, type TransactionCore } from './drafted-state.ts'
+import { type CommittedState, DraftedState, type TransactionCore, writtenBy } from './drafted-state.ts'
 import { PreviewRun, type RecordingHost } from './preview-run.ts'
-import { type Lack, Trace } from './trace.ts'
+import { type Step, Steps } from './steps.ts'
+import { type Lack, type ReadKey, Trace } from './trace.ts'
 
 export interface PreviewHost extends RecordingHost {
   /** Only if a screen waits for the preview. */
   readonly runs?: AwaitedRuns
   readonly watermark: ExecutedWatermark
   readonly newSerials: NewSerials
+  readonly revisions: Revisions
   readonly mutators: ReadonlyMap<string, AnyMutator>
   /** As `Bases.isAwaited`. */
   awaitsBase(call: Call): boolean
@@ -54,6 +58,8 @@ export interface PreviewHost extends RecordingHost {
 export interface Ground extends CommittedState {
   /** Equal for states with the same rows. */
   readonly identity: unknown
+  /** Above this number, `Preview.ranges` are joined. A guest's stay exact, for its eviction. */
+  readonly rangesMax?: number
 }
 
 export const groundOf = (core: Data, snapshot: CoreSnapshot): Ground => ({
@@ -61,6 +67,7 @@ export const groundOf = (core: Data, snapshot: CoreSnapshot): Ground => ({
   below: { getMany: (keys, options) => core.getMany(keys, options), scan: request => core.scan(request) },
   snapshot,
   identity: `${core.timeline?.()} ${snapshot.version}`,
+  rangesMax: 200,
 })
 
 /** The page waits for the drafts, so one that takes longer is not shown. */
@@ -70,142 +77,154 @@ const ofTheStore: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'CLOSED', 'STORAGE
 /** A mutator that awaits only its transaction ends this soon after it. */
 const endMs = 500
 
-/** One run of a draft. */
-interface Step {
-  readonly call: Call
-  readonly trace: Trace
-  /** Empty if the run has failed. */
-  readonly ops: readonly CoreOp[]
-  readonly refusal?: DraftRefusal | undefined
-  /** The run has asked for a space, which a preview does not have. */
-  readonly hasNamedSpace?: boolean | undefined
-  /** The names of the documents that an insert or a mutator has created. */
-  readonly created?: Iterable<string> | null | undefined
-  readonly inserted?: Call['inserted']
-  /** The name of the document that a put or an upsert may create. Its run does not tell. */
-  readonly put?: string | undefined
-  /** The era of the defaults with which the draft ran. */
-  readonly era: number
-}
-
 export type ShownCreator = Pick<Step, 'call' | 'inserted'>
 
-type Put = CoreOp & { readonly type: 'put' }
-
-/** Live results show a document without the version of its schema. */
-const startOf = ({ value }: Put): number => headOf(value, 0, value.length).from
-
 const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
+const isReusable = (step: Step): boolean => step.trace.reach !== 'none' && isCurrent(step)
 
 export class Preview {
   readonly ground: Ground
-  readonly state: DraftedState
-  /** What the drafts have read. */
+  steps = new Steps()
+  /** The drafts of the steps. */
+  calls: readonly Call[] = []
+  /** Cover what the drafts have read. */
   ranges = new RangeSet([])
   /** The drafts of a guest that lack rows which its host may have. */
-  readonly lacking: Call[] = []
+  lacking: Call[] = []
+  /** A draft could not read something, so other rows may give it another outcome. */
+  isBlocked = false
   isPartial = false
-  private readonly steps: Step[] = []
+  private state: DraftedState
+  /** While `Revisions.count` has this value, all steps can be reused without a look at each. */
+  private revision: number | undefined
   /** Says which drafts are part of that state. Undefined: it was not read. */
   private executed: Watermark | undefined
   /** Pending saves of defaults, which must be stored before they are shown. */
   private readonly saving: Promise<void>[] = []
   private db: Pick<Database, 'transaction'> | undefined
-  /** The puts that are shown, by the checksums of their values. Made when it is first needed. */
-  private byValue: Map<number, { readonly call: Call; readonly op: Put }[]> | undefined
-  private byCreated: Map<string, Step> | undefined
-  private readonly byPut = new Map<string, Call>()
 
   private constructor(ground: Ground) {
-    this.state = new DraftedState(ground)
+    this.state = new DraftedState(ground, this.steps)
     this.ground = ground
   }
 
   /**
-   * @param former An earlier preview, of any state.
+   * @param calls In the order of their serials.
+   * @param former An earlier preview, of any state. It stays as it is.
+   * @param committed All that has changed in its ranges since its state, if that is known.
    * @throws SNAPSHOT_TOO_OLD, CLOSED, and other errors of the core.
    */
-  static async of(ground: Ground, calls: readonly Call[], host: PreviewHost, former?: Preview): Promise<Preview> {
+  static async of(
+    ground: Ground,
+    calls: readonly Call[],
+    host: PreviewHost,
+    former = new Preview(ground),
+    committed?: readonly CoreOp[],
+  ): Promise<Preview> {
     const { below, snapshot } = ground
     const preview = new Preview(ground)
     if (calls.length === 0) return preview
-    const isSameBase = former !== undefined && former.ground.identity === ground.identity
+    const isSameBase = former.ground.identity === ground.identity
     // The state may have drafts already whose sender does not know that yet.
     const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
     preview.executed = executed
     const { serial } = executed
     const upTo = host.newSerials.areUnsent(serial) ? await host.newSerials.executedUpTo(serial) : serial
-    const waiting = calls.filter(
-      ({ stored }) => stored === undefined || stored.serial > upTo || !hasPassed(executed, stored.serial),
+    const early = calls.slice(
+      0,
+      partitionPoint(calls, call => serialOf(call) <= upTo),
     )
-    const steps = former?.steps ?? []
-    const same = isSameBase ? preview.takeSame(waiting, steps) : 0
-    await preview.takeOthers(waiting.slice(same), steps.slice(same), host)
+    const isExecuted = (call: Call): boolean => serialOf(call) <= upTo && hasPassed(executed, serialOf(call))
+    const waiting =
+      early.length === 0 ? calls : early.filter(call => !isExecuted(call)).concat(calls.slice(early.length))
+
+    // Usually the former drafts still wait in the same order, except for some at the front.
+    const gone = Math.max(0, former.calls.indexOf(waiting[0]!))
+    const isContinued =
+      (former.revision === host.revisions.count || former.steps.slice(gone).every(isReusable)) &&
+      gone + commonStart(former.calls.slice(gone), waiting) === former.calls.length
+    if (isSameBase && gone === 0) {
+      if (isContinued) preview.share(former, former.steps.without(0))
+      else preview.takeSame(waiting, former)
+    } else if (isContinued && committed !== undefined) await preview.rebase(former, gone, committed, host)
+    const { steps } = preview
+    const reused = steps.length
+    await preview.takeOthers(waiting.slice(reused), former.steps.slice(reused > 0 ? gone + reused : 0), host)
     await Promise.all(preview.saving)
-    if (!preview.steps.every(isCurrent)) return Preview.of(ground, calls, host, preview)
-    preview.ranges = new RangeSet([host.watermark.range, ...preview.steps.flatMap(({ trace }) => trace.ranges)])
-    const refusals = new Map(preview.steps.map(({ call, refusal }) => [call, refusal]))
-    if (calls.filter(call => call.foresee(refusals.get(call))).length > 0) host.onForeseen()
+    preview.calls = preview.isPartial ? waiting.slice(0, steps.length) : waiting
+    preview.cover(
+      steps.slice(reused).flatMap(({ trace }) => trace.ranges),
+      host,
+    )
+
+    const unchecked = steps.slice(former.revision === host.revisions.count ? reused : 0)
+    if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, host, preview)
+    const { count } = host.revisions
+    for (const { call, refusal } of unchecked) call.foresee(refusal)
+    for (const call of early.filter(isExecuted).concat(waiting.slice(steps.length))) call.foresee(undefined)
+    if (unchecked.every(isReusable)) preview.revision = host.revisions.count
+    if (count !== host.revisions.count) host.onForeseen()
     return preview
   }
 
-  get calls(): readonly Call[] {
-    return this.steps.map(({ call }) => call)
-  }
-
-  get writes(): readonly Pick<Step, 'call' | 'ops' | 'hasNamedSpace'>[] {
-    return this.steps
-  }
-
   get lacks(): readonly Lack[] {
-    return this.steps.flatMap(({ trace }) => trace.lacks)
-  }
-
-  /** A draft could not read something, so other rows may give it another outcome. */
-  get isBlocked(): boolean {
-    return (
-      this.lacking.length > 0 ||
-      this.steps.some(({ trace }) => trace.reach === 'this state' || trace.assumed.length > 0)
-    )
-  }
-
-  /** The drafts that have created documents, by the names of those. */
-  get creators(): ReadonlyMap<string, ShownCreator> {
-    this.byCreated ??= new Map(this.steps.flatMap(step => [...(step.created ?? [])].map(name => [name, step])))
-    return this.byCreated
+    return this.steps.slice().flatMap(({ trace }) => trace.lacks)
   }
 
   /** Whether a draft that is not committed may have created this document. */
   creates(document: string): boolean {
-    const creator = this.creators.get(document)?.call ?? this.byPut.get(document)
+    const creator = this.steps.creatorOf(document)?.call ?? this.steps.firstPutOf(document)
     return creator !== undefined && (!creator.isDecided || creator.state === 'refused')
   }
 
-  /** The draft that this value comes from. */
-  authorOf(value: Uint8Array): Call | undefined {
-    if (this.byValue === undefined) {
-      this.byValue = new Map()
-      for (const { call, ops } of this.steps) {
-        for (const op of ops) {
-          if (op.type !== 'put' || this.state.writes.get(op.key) !== op) continue
-          const checksum = crc32c(op.value, 0, startOf(op))
-          const alike = this.byValue.get(checksum)
-          if (alike === undefined) this.byValue.set(checksum, [{ call, op }])
-          else alike.push({ call, op })
-        }
-      }
-    }
-    const alike = this.byValue.get(crc32c(value))
-    return alike?.findLast(({ op }) => equalBytes(op.value.subarray(startOf(op)), value))?.call
+  /** Begins with a window on the steps of the former preview. */
+  private share(former: Preview, steps: Steps): void {
+    this.steps = steps
+    this.state = new DraftedState(this.ground, steps)
+    this.ranges = former.ranges
+    this.lacking = former.lacking.slice()
+    this.isBlocked = former.isBlocked
   }
 
-  /** Takes over the first steps of a preview of the same state, and returns how many. */
-  private takeSame(calls: readonly Call[], steps: readonly Step[]): number {
-    for (const [i, step] of steps.entries()) {
-      if (step.call !== calls[i] || step.trace.reach === 'none' || !isCurrent(step)) break
+  /**
+   * Shares all steps but the first ones, if this state has what those have written, and nothing
+   * else has changed for the rest. That is the usual result of committing the first drafts.
+   */
+  private async rebase(former: Preview, gone: number, committed: readonly CoreOp[], host: PreviewHost): Promise<void> {
+    const rest = former.steps.without(gone)
+    if (former.isBlocked || rest.isWasteful) return
+    const isRead = ({ key }: CoreOp): boolean => rest.mayRead(key, former.ranges)
+    const expected = new KeyMap<ReadKey>()
+    for (const { ops } of former.steps.slice(0, gone))
+      for (const op of ops.filter(isRead)) expected.set(op.key, { key: op.key, value: writtenBy(op), isStored: true })
+    if (committed.some(op => isRead(op) && expected.get(op.key) === undefined)) return
+    const reads = Object.assign(new Trace(), { keys: expected.values })
+    await this.state.prepare([reads])
+    const confirmed = await this.state.repeat(reads)
+    if (confirmed === undefined) return
+    this.share(former, rest)
+    // The other drafts now have these values from the state.
+    this.cover(confirmed.ranges, host)
+  }
+
+  /** Takes over the first steps of a preview of the same state. */
+  private takeSame(calls: readonly Call[], former: Preview): void {
+    for (const [i, step] of former.steps.slice().entries()) {
+      if (step.call !== calls[i] || !isReusable(step)) break
       this.take(step)
+      // The traces lack the ranges that `rebase` has added.
+      this.ranges = former.ranges
     }
-    return this.steps.length
+  }
+
+  /** Adds to `ranges`. The screen compares and watches all of them whenever they change. */
+  private cover(read: readonly ByteRange[], { watermark: { range } }: PreviewHost): void {
+    const added = new RangeSet([range, ...read])
+    if (this.ranges.covers(added)) return
+    const { rangesMax = Number.POSITIVE_INFINITY } = this.ground
+    this.ranges = new RangeSet([...this.ranges.ranges, ...added.ranges])
+    if (this.ranges.ranges.length > rangesMax)
+      this.ranges = new RangeSet([range, ...this.ranges.without(range.from!).joined(rangesMax / 2).ranges])
   }
 
   /** @param steps Of drafts that have run on other data, or after other drafts. */
@@ -225,9 +244,9 @@ export class Preview {
 
   private take(step: Step): void {
     this.steps.push(step)
-    if (step.put !== undefined && !this.byPut.has(step.put)) this.byPut.set(step.put, step.call)
-    if (step.trace.lacks.length > 0) this.lacking.push(step.call)
-    for (const op of step.ops) this.state.writes.set(op)
+    const { lacks, reach, assumed } = step.trace
+    if (lacks.length > 0) this.lacking.push(step.call)
+    this.isBlocked ||= lacks.length > 0 || reach === 'this state' || assumed.length > 0
   }
 
   private async run(call: Call, host: PreviewHost, retries = 1, record = new PreviewRun(call, host)): Promise<Step> {

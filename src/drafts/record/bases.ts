@@ -1,12 +1,19 @@
 /**
- * The base of an update or put of `db.draft`: the document as this device had it. Newer code needs
- * it to migrate the draft (D11, D18).
+ * Keeps the bases of drafts right while drafts come and go. The *base* of an update or put of
+ * `db.draft` is the document as this device had it. Newer code needs it to migrate the draft (D11).
+ * Most bases are not stored, because they follow from the draft before (D18, `runs.ts`).
  *
- * The draft itself is stored first, because a page that is being left cannot wait for a read.
+ *   a draft is     method    what happens
+ *   made           keep      its base is read and stored (`new-bases.ts`)
+ *   committed      passOn    the next draft of its run stores the base that was implied
+ *   refused        passOn    likewise, because the user saw the refused change
+ *                  doubt     later drafts note which fields of their bases were never committed
+ *   withdrawn      takeOut   the bases of later drafts lose its change
+ *
+ * A draft is stored before its base, because a page that is being left cannot wait for a read. So
+ * another tab may have to wait for that base (`expect`, `complete`).
  */
 
-import { gapsIn } from '../../core-ports/encoding/blobs.ts'
-import { readOptions } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Backend } from '../../core-ports/ports.ts'
 import type { DraftedArgument, Fields } from '../../database/collection-layer.ts'
@@ -14,70 +21,36 @@ import { decodeArgument } from '../format/arguments.ts'
 import { hasBase } from '../format/built-in.ts'
 import type { Call } from '../life/call.ts'
 import type { KeptBase } from '../life/kept-defaults.ts'
-import { byDocument } from '../life/machine.ts'
 import { serialOf } from '../life/ordered.ts'
 import type { Machine } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
-import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
+import type { Preview, PreviewHost } from '../preview/preview.ts'
+import { local, NewBases, unknown } from './new-bases.ts'
 import { Passes } from './passes.ts'
-import { basesIn, changedFields, type PreviewedBase, united } from './previewed-bases.ts'
-
-/** A member whose replica is not whole reads from its host, which may be away. */
-const local = readOptions({ consistency: 'local', timeoutMs: 1000 })
+import { changedFields, united } from './previewed-bases.ts'
+import {
+  basesOf,
+  type FieldNames,
+  includesAll,
+  inSameRun,
+  keptAs,
+  lastOfEachRun,
+  mutatedIn,
+  resultOf,
+  runOf,
+  runUpTo,
+  store,
+  storesBase,
+} from './runs.ts'
 
 /** The time within which a tab stores the base of its draft, unless it is closed first. */
 const storedMs = local.timeoutMs + 200
 
-/** A draft is kept all the same if its base cannot be read. */
-const unknown = (): undefined => undefined
-
-/** A base with an unread Blob cannot be stored, and reading the Blob may fail. */
-const hasUnreadBlob = (call: Call): boolean => gapsIn(call.bytes) !== undefined
-
 /** Whether this code has to migrate the draft, and would use its base for that. */
 export const needsBase = (call: Call): boolean => call.edit?.needsBase === true
 
-/** A *run* has the undecided drafts of one document and one schema version, in order. */
-type Run = readonly Call[]
-
-const inVersionOf = ({ edit }: Call, ofDocument: readonly Call[] = []): Run =>
-  edit === undefined ? [] : ofDocument.filter(one => one.edit?.document === edit.document)
-
-/** The last draft of each schema version. */
-const lastsOf = (ofDocument: readonly Call[]): Call[] => [
-  ...new Map(ofDocument.map(call => [call.edit?.document, call])).values(),
-]
-
-const after = (call: Call, base: Fields | undefined): Fields | undefined =>
-  hasUnreadBlob(call) ? base : call.edit!.after(base, call.defaults.base.made)
-
-function basesOf(run: Run): (Fields | undefined)[] {
-  let implied: Fields | undefined
-  return run.map(call => {
-    const base = call.defaults.base.document ?? implied
-    implied = after(call, base)
-    return base
-  })
-}
-
-const mutatedIn = (base: KeptBase | undefined): KeptBase['mutated'] => (base?.isUnmutated ? [] : base?.mutated)
-
-/** A base that is not stored follows from the last one that is. */
-const mutatedAt = (run: Run, at: number): KeptBase['mutated'] =>
-  mutatedIn(run.slice(0, at + 1).findLast(({ defaults }) => defaults.base.document !== undefined)?.defaults.base)
-
-/** Undefined stands for all fields. */
-const covers = (known: KeptBase['mutated'], fields: KeptBase['mutated']): boolean =>
-  united(known, fields)?.length === known?.length
-
-const keptAs = (document: Fields | undefined, mutated: KeptBase['mutated']): KeptBase => ({
-  document,
-  mutated: mutated?.length ? mutated : undefined,
-  isUnmutated: mutated?.length === 0,
-})
-
-/** The fields that a draft may write into its document. Undefined: any. */
-const namedBy = ({ target, args }: Call): string[] | undefined =>
+/** The fields that a draft may write into its document. */
+const namedBy = ({ target, args }: Call): FieldNames =>
   target?.write === 'update' ? Object.keys((args as DraftedArgument).change ?? {}) : undefined
 
 /** The fields that these drafts may write into the document of a later update. True: any. */
@@ -91,16 +64,18 @@ export class Bases {
   private readonly life: Machine<Call>
   private readonly core: Backend
   private readonly host: PreviewHost
-  private readonly shownPreview: () => Preview | undefined
-  private readonly passes = new Passes<Call>(calls => this.keepAll(calls))
+  private readonly newBases: NewBases
+  private readonly passes = new Passes<Call>(async drafts => {
+    await this.newBases.keep(drafts)
+    this.life.dispatch({ type: 'base recorded', drafts })
+  })
   private completing: Promise<void> = Promise.resolve()
-  private preview: Preview | undefined
 
   constructor(life: Machine<Call>, core: Backend, host: PreviewHost, shownPreview: () => Preview | undefined) {
     this.life = life
     this.core = core
     this.host = host
-    this.shownPreview = shownPreview
+    this.newBases = new NewBases(core, host, shownPreview)
   }
 
   /** Resolves when the bases of the drafts so far are stored. Never rejects. */
@@ -115,13 +90,14 @@ export class Bases {
 
   /** Runs the waiting mutators before these drafts. Never rejects. */
   runBefore(calls: ReadonlySet<Call>): Promise<void> {
-    return this.passes.after(() => this.previewed(calls).then(unknown, unknown))
+    return this.passes.after(() => this.newBases.previewed(calls).then(unknown, unknown))
   }
 
   /** For the drafts of release 0.3, and after a crash between a draft and its base. */
   keepMissing(): void {
-    for (const run of this.runs(this.life.state.undecided.all))
-      for (const [i, base] of basesOf(run).entries()) if (base === undefined) this.keep(run[i]!)
+    for (const { drafts } of this.life.state.documents.values())
+      for (const run of lastOfEachRun(drafts.all).map(last => runOf(last, drafts.all)))
+        for (const [i, base] of basesOf(run).entries()) if (base === undefined) this.keep(run[i]!)
   }
 
   /**
@@ -160,11 +136,8 @@ export class Bases {
   }
 
   /** Whether the draft stores a base, or has one from the first waiting draft of its run. */
-  isStored({ target, edit, defaults }: Call): boolean {
-    if (defaults.base.document !== undefined) return true
-    for (const one of (edit && this.life.state.documents.get(target!.name)?.drafts.added) ?? [])
-      if (one.edit?.document === edit!.document) return one.defaults.base.document !== undefined
-    return false
+  isStored(call: Call): boolean {
+    return storesBase(call) || storesBase(this.draftsBeside(call).find(one => inSameRun(call, one)) ?? call)
   }
 
   /** The argument of a draft, for a receiver with a newer version. */
@@ -184,55 +157,59 @@ export class Bases {
   doubt(refused: Call): Promise<void>[] {
     const { documents, undecided } = this.life.state
     const drafts = refused.target === undefined ? undecided : documents.get(refused.target.name)?.drafts
-    /** For each run, the base from which the next ones follow. */
-    const origins = new Map<string | undefined, KeptBase>()
+    /** For each run, the last draft so far that stores its base. */
+    const origins = new Map<string | undefined, Call>()
     const changed = refused.isOfApp ? undefined : this.changedBy(refused)
     return [...(drafts?.added ?? [])].flatMap(call => {
-      if (call.defaults.base.document !== undefined) origins.set(call.edit?.document, call.defaults.base)
+      if (storesBase(call)) origins.set(call.edit?.document, call)
       const fields = refused.isOfApp ? call.edit && mutatedIn(origins.get(call.edit.document)) : changed
       return serialOf(call) > serialOf(refused) ? this.doubtIn(call, fields) : []
     })
   }
 
-  /** A form that saves all its fields changes only some of them. Undefined: any. */
-  private changedBy(call: Call): readonly string[] | undefined {
+  /** A form that saves all its fields changes only some of them. */
+  private changedBy(call: Call): FieldNames {
     // A field that equals a doubted base may differ from the stored one.
     const base = call.defaults.base.refused === undefined ? this.baseOf(call) : undefined
-    return (base && changedFields(call.edit!, base, after(call, base))) ?? namedBy(call)
+    return (base && changedFields(call.edit!, base, resultOf(call, base))) ?? namedBy(call)
   }
 
-  /** @param fields Undefined: any. */
-  private doubtIn(call: Call, fields: readonly string[] | undefined): Promise<void>[] {
+  /** Notes that these fields of a draft's base may have values that were never committed. */
+  private doubtIn(call: Call, fields: FieldNames): Promise<void>[] {
     const known = call.defaults.base.refused ?? []
     if (known === true || !hasBase(call.mutator)) return []
-    return covers(known, fields) ? [] : [this.store(call, { refused: united(known, fields) ?? true })]
+    return includesAll(known, fields) ? [] : [store(this.host, call, { refused: united(known, fields) ?? true })]
   }
 
   private baseOf(call: Call): Fields | undefined {
-    const [run = []] = this.runs([call])
-    return basesOf(run.slice(0, run.indexOf(call) + 1)).at(-1) ?? call.lastBase
+    return basesOf(runUpTo(call, this.draftsBeside(call))).at(-1) ?? call.lastBase
   }
 
   /** For drafts that are committed or refused. Their successors were made on their results. */
   passOn(calls: readonly Call[], ofDocument: readonly Call[]): Promise<void>[] {
-    return lastsOf(calls).flatMap(call => this.passOnFrom(call, inVersionOf(call, ofDocument)) ?? [])
+    this.newBases.onLeaving()
+    return lastOfEachRun(calls).flatMap(call => this.passOnFrom(call, ofDocument) ?? [])
   }
 
-  private passOnFrom(call: Call, run: Run): Promise<void> | undefined {
-    const at = run.indexOf(call)
-    const bases = basesOf(run.slice(0, at + 1))
+  /** @param last The last draft that leaves its run. */
+  private passOnFrom(last: Call, ofDocument: readonly Call[]): Promise<void> | undefined {
+    const run = runUpTo(last, ofDocument)
+    const bases = basesOf(run)
     for (const [i, base] of bases.entries()) run[i]!.lastBase = base
-    const result = at < 0 ? undefined : after(call, bases[at])
+    const result = run.length === 0 ? undefined : resultOf(last, bases.at(-1))
     if (result === undefined) return undefined
-    const next = run[at + 1]
-    if (next === undefined) call.edit!.remember(result)
-    if (next === undefined || next.defaults.base.document !== undefined) return undefined
-    return this.store(next, keptAs(result, mutatedAt(run, at)))
+    const at = ofDocument.indexOf(last)
+    const next = ofDocument.find((one, i) => i > at && inSameRun(last, one))
+    // The next draft may be made before the page reads the document again.
+    if (next === undefined) last.edit!.remember(result)
+    if (next === undefined || storesBase(next)) return undefined
+    return store(this.host, next, keptAs(result, mutatedIn(run.findLast(storesBase))))
   }
 
   /** For a draft that is withdrawn. The bases of its successors lose its change. */
-  async takeOut(call: Call, ofDocument = this.runs([call])[0]): Promise<void> {
-    const run = inVersionOf(call, ofDocument)
+  async takeOut(call: Call, ofDocument = this.draftsBeside(call)): Promise<void> {
+    this.newBases.onLeaving()
+    const run = runOf(call, ofDocument)
     const at = run.indexOf(call)
     if (at < 0) return
     const edit = call.edit!
@@ -242,13 +219,13 @@ export class Bases {
     for (let i = at + 1; i < run.length && base !== undefined; i++) {
       const next = run[i]!
       // Another write lies between the two, so the change cannot be taken out of the other bases.
-      if (!edit.isSame(bases[i], after(run[i - 1]!, bases[i - 1]))) {
+      if (!edit.isSame(bases[i], resultOf(run[i - 1]!, bases[i - 1]))) {
         saving.push(...run.slice(i).flatMap(one => this.doubtIn(one, namedBy(call))))
         break
       }
-      if (i === at + 1 || next.defaults.base.document !== undefined)
-        saving.push(this.store(next, keptAs(base, mutatedAt(run, i))))
-      base = after(next, base)
+      if (i === at + 1 || storesBase(next))
+        saving.push(store(this.host, next, keptAs(base, mutatedIn(run.slice(0, i + 1).findLast(storesBase)))))
+      base = resultOf(next, base)
     }
     if (base !== undefined) edit.remember(base)
     await Promise.all(saving)
@@ -257,114 +234,14 @@ export class Bases {
   /** Call it after a draft was withdrawn here. Its mutator may have written any document. */
   async readAgainAfter(withdrawn: Call): Promise<void> {
     if (!withdrawn.isOfApp) return
-    if (!this.hasData || !this.isOfKnownMutator(withdrawn)) return void (await Promise.all(this.doubt(withdrawn)))
+    if (!this.newBases.hasData || !this.newBases.isOfKnownMutator(withdrawn))
+      return void (await Promise.all(this.doubt(withdrawn)))
     for (const call of this.life.state.undecided.all) this.keep(call)
     await this.settled
   }
 
-  private readonly isOfKnownMutator = ({ isOfApp, mutator }: Call): boolean =>
-    isOfApp && this.host.mutators.has(mutator)
-
-  private async keepAll(wanted: ReadonlySet<Call>): Promise<void> {
-    // Before the reads: a draft committed meanwhile may count twice, but must not be missed.
-    const runs = this.runs(wanted)
-    const mutators = [...this.life.state.ofApp]
-    const previewed = await this.previewed(wanted).catch(unknown)
-    // A mutator that has not run here, such as one that only the host has, is in no base of ours.
-    const hasRun = mutators.some(({ attempted }) => attempted !== undefined)
-    const found = new Map<Call, { readonly document: Fields; readonly made: Fields | undefined }>()
-    // The read of each document begins with the catalog, which one message fetches for all.
-    const fetched = new Map<Uint8Array, ReturnType<Backend['getMany']>>()
-    const entriesOf = (keys: readonly Uint8Array[]) => {
-      if (keys.length > 1) return this.core.getMany(keys, local)
-      const entries = fetched.get(keys[0]!) ?? this.core.getMany(keys, local)
-      if (entries instanceof Promise) fetched.set(keys[0]!, entries)
-      return entries
-    }
-    const { hasData } = this
-    const reading = runs.map(async run => {
-      const [shown] = run.filter(call => wanted.has(call)).map(call => call.edit!.takeShown())
-      const stored = hasData ? await run[0]!.edit!.read(entriesOf).catch(unknown) : undefined
-      // What the page has shown before a pending insert may have been deleted since.
-      // After an upsert without a base, it shows `orInsert`, which must not become that base.
-      const isCreated = run[0]!.target!.write === 'upsert' ? !wanted.has(run[0]!) : hasData && !hasBase(run[0]!.mutator)
-      const first = stored ?? run[0]!.defaults.base.document ?? (isCreated ? undefined : await shown?.().catch(unknown))
-      let document = first
-      for (const call of run) {
-        if (hasUnreadBlob(call)) await call.added.catch(unknown)
-        if (hasUnreadBlob(call)) continue
-        let { made } = call.defaults.base
-        const seen = previewed?.get(call)
-        // A guest's preview lacks the drafts that wait for rows from the host.
-        if (hasData || seen?.isMutated) document = seen?.document ?? document
-        if (wanted.has(call) && document !== undefined) {
-          made = (await call.edit!.madeOn(document, first).catch(unknown)) ?? made
-          found.set(call, { document, made })
-        }
-        document = call.edit!.after(document, made)
-      }
-    })
-    await Promise.all(reading)
-    const saving: Promise<void>[] = []
-    for (const run of runs) {
-      let implied: Fields | undefined
-      let origin: KeptBase | undefined
-      const mayBeMutated = hasRun || (mutators.length > 0 && run.some(({ isOwn }) => !isOwn))
-      for (const call of run.filter(({ isDecided }) => !isDecided)) {
-        const [base, seen] = [found.get(call), previewed?.get(call)]
-        if (base !== undefined) {
-          const edit = call.edit!
-          const unexplained = changedFields(edit, seen?.document, base.document)
-          const mutated = mayBeMutated ? united(seen?.mutated, unexplained) : []
-          // Mutators whose writes cancel out count too, because only one of them may be refused.
-          const isImplied = edit.isSame(base.document, implied) && covers(mutatedIn(origin), seen ? seen.mutated : [])
-          if (!isImplied) saving.push(this.store(call, { ...base, ...keptAs(base.document, mutated) }))
-          else if (base.made !== undefined || call.defaults.base.document !== undefined)
-            saving.push(this.store(call, { ...base, ...keptAs(undefined, undefined) }))
-        }
-        if (call.defaults.base.document !== undefined) origin = call.defaults.base
-        implied = after(call, call.defaults.base.document ?? implied)
-      }
-    }
-    await Promise.all(saving)
-    this.life.dispatch({ type: 'base recorded', drafts: wanted })
-  }
-
-  /** Undefined if no mutator is pending before these drafts. */
-  private async previewed(wanted: ReadonlySet<Call>): Promise<Map<Call, PreviewedBase> | undefined> {
-    const { core, host } = this
-    const { ofApp, undecided } = this.life.state
-    const waiting = ofApp.size > 0 ? undecided.all : []
-    const calls = waiting.slice(0, waiting.map(call => wanted.has(call)).lastIndexOf(true) + 1)
-    const former = this.preview
-    this.preview = undefined
-    if (!calls.some(this.isOfKnownMutator)) return undefined
-    if (!this.hasData) {
-      const shown = this.shownPreview()
-      return shown && basesIn(shown, calls, wanted, local)
-    }
-    const state = await core.snapshot(local)
-    try {
-      this.preview = await Preview.of(groundOf(core, state), calls, host, former)
-      return await basesIn(this.preview, calls, wanted, local)
-    } finally {
-      core.release(state.name)
-    }
-  }
-
-  private get hasData(): boolean {
-    return this.core.statusSnapshot().cluster.access !== 'guest'
-  }
-
-  private store(call: Call, parts: KeptBase): Promise<void> {
-    call.defaults.base = { ...call.defaults.base, ...parts }
-    return this.host.saveDefaults(call)
-  }
-
-  /** The runs (see `Run`) that contain these drafts. */
-  private runs(calls: Iterable<Call>): Run[] {
-    return [...byDocument(this.life.state, calls)]
-      .flatMap(([all, own]) => lastsOf(own).map(call => inVersionOf(call, all)))
-      .filter(run => run.length > 0)
+  /** The undecided drafts of this draft's document. */
+  private draftsBeside({ target }: Call): readonly Call[] {
+    return (target && this.life.state.documents.get(target.name)?.drafts.all) ?? []
   }
 }

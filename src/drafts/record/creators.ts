@@ -14,12 +14,15 @@
  * Other tabs read the copy too, because they may send the draft first. But one that hears of it
  * late reads a newer copy. So a shared outbox also stores that a creator was right, and that holds.
  */
+
+import { partitionPoint } from '../../base/search.ts'
 import type { DraftedArgument } from '../../database/collection-layer.ts'
 import { comparable } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
 import { checksumOf, claimOf, isDisplaced } from '../life/claims.ts'
 import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
 import { isPutOrUpsert } from '../life/machine.ts'
+import { inSerialOrder } from '../life/ordered.ts'
 import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import type { ShownCreator } from '../preview/preview.ts'
@@ -207,7 +210,9 @@ export class Creators {
   private async correct(calls: readonly Call[]): Promise<void> {
     const { life, host } = this
     const waiting = this.hasMutators ? life.state.undecided.all : []
-    const mutators = waiting.filter(call => call.isOfApp)
+    const mutators = inSerialOrder(life.state.ofApp)
+    const named = calls.flatMap(({ creators }) => creators.flatMap(id => life.state.drafts.get(id) ?? []))
+    const byId = new Map([...mutators, ...named.filter(({ isDecided }) => !isDecided)].map(call => [call.id, call]))
     const targets = calls.map(call => call.target!)
     // If the copy cannot be read, the likely creator stays.
     const committed = await this.committedAmong(calls).catch(() => undefined)
@@ -216,10 +221,10 @@ export class Creators {
     if (unclear.length > 0 && mutators.length > 0) await host.bases.runBefore(new Set(unclear))
     const foreign = calls.filter(({ isOwn }) => !isOwn)
     const bases = foreign.length > 0 ? await this.storedBases(foreign) : undefined
-    const positions = new Map(waiting.map((call, at) => [call, at]))
-    const byId = new Map(waiting.map(call => [call.id, call]))
     const saving = calls.map((call, i) => {
-      const before = mutators.filter(one => positions.get(one)! < (positions.get(call) ?? 0))
+      const at = waiting.indexOf(call)
+      const earlier = partitionPoint(mutators, one => waiting.indexOf(one) < at)
+      const before = mutators.slice(0, earlier)
       const [target, likely] = [targets[i]!, call.creators]
       const isReplaced = before.length > 0 && likely.some(id => byId.get(id)?.created?.has(target.name))
       const isCommitted = committed?.has(target) && !call.isOnShown && !isReplaced
@@ -232,7 +237,7 @@ export class Creators {
       call.defaults.base = { ...call.defaults.base, creators, claim }
       const stored = host.saveDefaults(call)
       // A preview may have hidden the draft because of its likely creator.
-      if (creators.length === 0) call.defaults.era++
+      if (creators.length === 0) call.defaults.outdate()
       return stored
     })
     life.dispatch({ type: 'creator checked', drafts: calls })

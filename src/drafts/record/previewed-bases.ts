@@ -1,5 +1,5 @@
 /** A mutator may write any document, so only a preview has the bases of the drafts after it. */
-import { keyText } from '../../base/key-map.ts'
+import { equalBytes } from '../../base/bytes.ts'
 import type { CoreOp, CoreReadOptions } from '../../core-ports/ports.ts'
 import type { DraftTarget, Fields } from '../../database/collection-layer.ts'
 import type { Call } from '../life/call.ts'
@@ -12,12 +12,6 @@ export interface PreviewedBase {
   readonly isMutated: boolean
   /** As `KeptBase.mutated`. */
   readonly mutated: readonly string[] | undefined
-}
-
-/** A mutator's write of a key, with the drafted write that it replaces. */
-interface Mutation {
-  readonly op: CoreOp
-  readonly former: CoreOp | undefined
 }
 
 /** Each later draft asks again. A preview keeps a write only while its document is the same. */
@@ -42,46 +36,38 @@ export async function basesIn(
   wanted: ReadonlySet<Call>,
   options: CoreReadOptions,
 ): Promise<Map<Call, PreviewedBase>> {
-  const found = new Map<Call, PreviewedBase>()
-  const state = new DraftedState(preview.ground)
-  const mutations = new Map<string, Mutation[]>()
-
-  async function baseOf(edit: DraftTarget, isReached: boolean): Promise<PreviewedBase> {
-    let key = ''
+  /** The base after this many steps. */
+  async function baseOf(edit: DraftTarget, count: number, isReached: boolean): Promise<PreviewedBase> {
+    const writes = preview.steps.first(count)
+    const state = new DraftedState(preview.ground, writes)
+    let key!: Uint8Array
     // The last key that is read is that of the document.
     const document = await edit.read(keys => {
-      key = keyText(keys[0]!)
+      key = keys[0]!
       return state.getMany(keys, options)
     })
     const documentOf = (op: CoreOp | undefined): Promise<Fields | undefined> => {
-      const alone = new DraftedState(preview.ground)
-      if (op !== undefined) alone.writes.set(op)
-      return edit.read(keys => (keyText(keys[0]!) === key ? alone : state).getMany(keys, options))
+      const alone = new DraftedState(preview.ground, { get: () => op, within: () => [] })
+      return edit.read(keys => (equalBytes(keys[0]!, key) ? alone : state).getMany(keys, options))
     }
-    const own = mutations.get(key) ?? []
+    const own = writes.mutationsOf(key)
     for (const { op, former } of own.filter(({ op }) => !changesOf.has(op)))
-      changesOf.set(op, changedFields(edit, await documentOf(former).catch(() => undefined), await documentOf(op)))
+      changesOf.set(op, changedFields(edit, await documentOf(former()).catch(() => undefined), await documentOf(op)))
     const mutated = own.reduce<string[] | undefined>((all, { op }) => united(all, changesOf.get(op)), [])
     return { document, isMutated: isReached && own.length > 0, mutated }
   }
 
-  const ran = new Set(preview.calls)
-  const last = waiting.indexOf(preview.calls.at(-1) as Call)
-  const later = waiting.slice(last + 1).filter(call => !ran.has(call))
-  for (const { call, ops } of [...preview.writes, ...later.map(call => ({ call, ops: [] }))]) {
-    if (wanted.has(call) && call.edit !== undefined)
-      await baseOf(call.edit, ran.has(call) || (last >= 0 && call === later[0])).then(
-        base => found.set(call, base),
-        () => {},
-      )
-    for (const op of ops) {
-      if (call.isOfApp) {
-        const own = mutations.get(keyText(op.key)) ?? []
-        own.push({ op, former: state.writes.get(op.key) })
-        mutations.set(keyText(op.key), own)
-      }
-      state.writes.set(op)
-    }
+  const found = new Map<Call, PreviewedBase>()
+  const { calls } = preview
+  const last = waiting.indexOf(calls.at(-1) as Call)
+  for (const call of wanted) {
+    const at = calls.indexOf(call)
+    if (call.edit === undefined || (at < 0 && !waiting.includes(call, last + 1))) continue
+    const isReached = at >= 0 || (last >= 0 && call === waiting[last + 1])
+    await baseOf(call.edit, at < 0 ? calls.length : at, isReached).then(
+      base => found.set(call, base),
+      () => {},
+    )
   }
   return found
 }

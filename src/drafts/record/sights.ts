@@ -98,7 +98,7 @@ export class Sights {
       this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
       // This fails if the data have gone during the preview, which then proves nothing.
       const isData = this.dataIn((await read([catalogRow]))[0]?.value)
-      const steps = new Map(this.latest.writes.map(step => [step.call, step]))
+      const steps = new Map(this.latest.steps.slice().map(step => [step.call, step]))
       for (const call of [...calls].filter(isOpen)) {
         const step = steps.get(call)
         const isOnStored = step?.hasNamedSpace

@@ -1,10 +1,11 @@
 /** What changes on the screen when the writes of one preview take the place of another's. */
 import { equalBytes } from '../../base/bytes.ts'
+import { KeyMap } from '../../base/key-map.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
-import type { OwnWrites } from '../../database/transaction/own-writes.ts'
 import type { Ground } from '../preview/preview.ts'
+import type { Steps } from '../preview/steps.ts'
 import { valueAt } from '../preview/trace.ts'
 import type { KnownRows } from './known-rows.ts'
 
@@ -12,13 +13,15 @@ const local = readOptions({ consistency: 'local' })
 
 /** @param known Only for a guest. Its draft may have written a key that is closed to it. */
 export async function difference(
-  before: OwnWrites | undefined,
-  after: OwnWrites,
+  before: Steps | undefined,
+  after: Steps,
   { below, snapshot }: Ground,
   known: KnownRows | undefined,
 ): Promise<readonly CoreOp[]> {
-  const written = after.ops.filter(op => !isSame(before?.get(op.key), op))
-  const uncovered = (before?.ops ?? []).map(({ key }) => key).filter(key => after.get(key) === undefined)
+  const keys = new KeyMap<Uint8Array>()
+  for (const { ops } of after.changedSince(before)) for (const { key } of ops) keys.set(key, key)
+  const written = keys.values.flatMap(key => after.get(key) ?? []).filter(op => !isSame(before?.get(op.key), op))
+  const uncovered = keys.values.filter(key => after.get(key) === undefined && before?.get(key) !== undefined)
   if (uncovered.length === 0) return written
   if (known !== undefined) return [...written, ...uncovered.map(key => opOf(key, known.get(key)?.value))]
   const reader = new EntryReader(await below.getMany(uncovered, inState(local, snapshot.name)))

@@ -118,8 +118,8 @@ export class Driver {
         onDeferred: () => this.dispatch({ type: 'deferred', ticket }),
         onRows: rows => this.dispatch({ type: 'rows', ticket, rows }),
         whileDrafts() {
-          const drafts = [...state.drafts.keys()]
-          return () => drafts.some(draft => state.drafts.has(draft))
+          const drafts = state.drafts.all
+          return () => drafts.some(draft => state.drafts.added.has(draft))
         },
       })
     this.loaders.set(snapshot, loader)
@@ -294,22 +294,24 @@ export class Driver {
     return { type: 'commits', commits: unpackBatches(await this.cursor!.next()) }
   }
 
-  private async run({ drafts }: EffectOf<'run'>): Promise<Answer<PreviewFrame>> {
+  private async run({ drafts, committed }: EffectOf<'run'>): Promise<Answer<PreviewFrame>> {
     const { clock } = this.core
-    const { base, frame: former } = this.state
+    const { base, origin } = this.state
+    const former = this.state.frame?.value.preview
     const { sequence } = this.page.overlay
     const draftChanges = this.heard
-    const unloaded = new Set(drafts.filter(this.mayLoad))
+    const unloaded = new Set(origin.guest?.connection === undefined ? [] : drafts.filter(this.mayLoad))
     const startMs = clock.now()
     const ground = this.groundOf(base)
     // No result has rows before the watermark is known.
     const isMarked = base.known === undefined || base.known.get(this.state.watermark.from!) !== undefined
-    const preview = await this.preview(ground, isMarked ? drafts : [], this.slices.begin(this.state, drafts))
-    const { calls, ranges, isPartial } = preview
-    this.slices.end(calls)
+    const endsBefore = this.slices.begin(this.state, drafts)
+    const sinceLatest = former === this.latest ? committed : undefined
+    const preview = await this.preview(ground, isMarked ? drafts : [], endsBefore, sinceLatest)
+    const { calls, steps: writes, ranges, isPartial } = preview
+    this.slices.end(writes.changedSince(former?.steps).map(({ call }) => call))
     const tookMs = clock.now() - startMs
-    const { writes } = preview.state
-    const changes = await difference(former?.value.preview.state.writes, writes, ground, base.known)
+    const changes = await difference(former?.steps, writes, ground, base.known)
     const isBlocked = isMarked ? preview.isBlocked : drafts.length > 0
     const frame = { drafts: calls, writes, reads: ranges, isBlocked, isPartial, preview, sequence, draftChanges }
     // An insert is shown while the guest asks whether its id is free.
@@ -331,8 +333,8 @@ export class Driver {
     for (let round = 0; ; round++) {
       const preview = await this.preview(this.groundOf(head), drafts)
       loader.assertHeld()
-      const { lacks, state } = preview
-      if (lacks.length === 0 || round === roundsMax) return { known: head.known!, writes: state.writes, loader }
+      const { lacks, steps } = preview
+      if (lacks.length === 0 || round === roundsMax) return { known: head.known!, writes: steps, loader }
       await loader.forDrafts(lacks)
     }
   }
@@ -341,10 +343,12 @@ export class Driver {
     ground: Ground,
     drafts: readonly Call[],
     endsBefore?: (next: Call) => boolean,
+    committed?: EffectOf<'run'>['committed'],
   ): Promise<Preview> {
     // The next user of an open database must not see what the outbox's owner has drafted.
     const shown = this.host.elsewhere?.isOwner?.() === false ? [] : drafts
-    const preview = await Preview.of(ground, shown, { ...this.host, endsBefore, runs: this.page.runs }, this.latest)
+    const host = { ...this.host, endsBefore, runs: this.page.runs }
+    const preview = await Preview.of(ground, shown, host, this.latest, committed)
     this.latest = preview
     return preview
   }

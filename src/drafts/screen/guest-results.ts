@@ -6,8 +6,8 @@
 import type { CoreSnapshot } from '../../core-ports/ports.ts'
 import type { FramedPage } from '../../database/live-query-registry.ts'
 import type { LiveQuery, LiveResult } from '../../database/live-result.ts'
-import type { OwnWrites } from '../../database/transaction/own-writes.ts'
 import type { Below } from '../preview/drafted-state.ts'
+import type { Steps } from '../preview/steps.ts'
 import { ResultReads } from './known-reads.ts'
 import type { KnownRows } from './known-rows.ts'
 import { expired, type Loader } from './loader.ts'
@@ -16,7 +16,7 @@ import type { LoadScope, Want } from './machine.ts'
 /** The known rows under the writes of drafts. */
 export interface View {
   readonly known: KnownRows
-  readonly writes: OwnWrites
+  readonly writes: Steps
   /** Undefined while no snapshot of their version is pinned. */
   readonly loader: Loader | undefined
 }
@@ -27,7 +27,7 @@ export interface ResultsHost {
   /** The newest version that the app has seen. */
   seen(): number
   /** Lets the query read these rows and writes. Resolves as `LiveQuery.read`. */
-  read(query: LiveQuery, below: Below, writes: OwnWrites, isPartial?: CoreSnapshot['isPartial']): Promise<boolean>
+  read(query: LiveQuery, below: Below, writes: Steps, isPartial?: CoreSnapshot['isPartial']): Promise<boolean>
 }
 
 interface Lacking {

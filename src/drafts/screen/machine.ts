@@ -38,7 +38,7 @@ import type { CoreOp, CoreSnapshot } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
 import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import { isDenial } from '../../database/live-result.ts'
-import { inSerialOrder, type Serial } from '../life/ordered.ts'
+import { Ordered, type Serial } from '../life/ordered.ts'
 import type { KnownRows, Loaded } from './known-rows.ts'
 
 /** Where the committed rows come from. */
@@ -138,7 +138,7 @@ type Run<D> =
 /** The page waits for a frame, is busy with one, asks to read the newest, or reads it. */
 export type Page = 'absent' | 'waiting' | 'busy' | 'asking' | 'reading'
 
-export interface State<D, F> {
+export interface State<D extends Serial, F> {
   readonly watermark: ByteRange
   readonly noRows: () => KnownRows
   tickets: number
@@ -146,8 +146,9 @@ export interface State<D, F> {
   base: Base
   /** A guest's next base. The feed and the loads go there, while the screen stays on `base`. */
   replacement: { readonly base: Base; stage: 'wanted' | 'loading' | 'whole' } | undefined
-  /** The drafts, each with the version of its commit, or `undecided`. */
-  readonly drafts: Map<D, number>
+  readonly drafts: Ordered<D>
+  /** The committed ones among them, with their versions. */
+  readonly committed: Map<D, number>
   /** The last published frame, and the ticket of its run. */
   frame: { readonly value: F; readonly ticket: number } | undefined
   /** When the drafts have to run again. `soon`: after the rest. */
@@ -210,7 +211,13 @@ export type Effect<D> =
       readonly scope: LoadScope
       readonly seen: number
     }
-  | { readonly type: 'run'; readonly ticket: number; readonly drafts: readonly D[] }
+  | {
+      readonly type: 'run'
+      readonly ticket: number
+      readonly drafts: readonly D[]
+      /** All that has changed in the reads of the last frame. Undefined: they were not watched. */
+      readonly committed: readonly CoreOp[] | undefined
+    }
   | { readonly type: 'timer'; readonly ticket: number; readonly ms: number }
   | { readonly type: 'publish'; readonly commits: readonly CoreBatch[] }
   /** No result has read anything of the next base. */
@@ -233,7 +240,11 @@ const undecided = Number.POSITIVE_INFINITY
 /** The version of a base from a former history. It lacks all commits of the present one. */
 export const outdatedVersion = 0
 
-export function initial<D, F>(origin: Origin, watermark: ByteRange, noRows: () => KnownRows): State<D, F> {
+export function initial<D extends Serial, F>(
+  origin: Origin,
+  watermark: ByteRange,
+  noRows: () => KnownRows,
+): State<D, F> {
   return {
     watermark,
     noRows,
@@ -241,7 +252,8 @@ export function initial<D, F>(origin: Origin, watermark: ByteRange, noRows: () =
     origin,
     base: emptyBase({ origin, noRows }),
     replacement: undefined,
-    drafts: new Map(),
+    drafts: new Ordered(),
+    committed: new Map(),
     frame: undefined,
     rerun: 'now',
     page: { type: 'absent', ticket: 0 },
@@ -257,7 +269,7 @@ export function initial<D, F>(origin: Origin, watermark: ByteRange, noRows: () =
 }
 
 /** The base that the feed and the loads go to. */
-export const headOf = <D, F>({ replacement, base }: State<D, F>): Base => replacement?.base ?? base
+export const headOf = <D extends Serial, F>({ replacement, base }: State<D, F>): Base => replacement?.base ?? base
 
 /** Changes the state in place, because the known rows are too many to copy. */
 export function step<D extends Serial, F extends Frame<D>>(state: State<D, F>, input: Input<D, F>): Effect<D>[] {
@@ -284,7 +296,9 @@ class Turn<D extends Serial, F extends Frame<D>> {
       case 'drafts':
         for (const [draft, change] of input.changes) {
           if (change === 'gone') state.drafts.delete(draft)
-          else state.drafts.set(draft, change === 'waiting' ? undecided : change)
+          else state.drafts.add(draft)
+          if (typeof change === 'number') state.committed.set(draft, change)
+          else state.committed.delete(draft)
         }
         if (state.page.type === 'absent') this.dropContained()
         return this.rerun(input.isUrgent ? 'now' : 'soon')
@@ -338,7 +352,7 @@ class Turn<D extends Serial, F extends Frame<D>> {
     const isOtherHistory = origin.guest?.timeline !== former.guest?.timeline
     if (origin.epoch !== former.epoch || (isOtherHistory && !this.isLoadedGuest)) {
       // The versions of commits mean nothing in another history.
-      for (const [draft, version] of state.drafts) if (version !== undecided) state.drafts.delete(draft)
+      this.dropUpTo(Number.MAX_SAFE_INTEGER)
       this.clear()
     } else if (isOtherHistory) this.onOtherHistory()
     else if (origin.guest?.rights !== former.guest?.rights) this.onGap()
@@ -349,12 +363,12 @@ class Turn<D extends Serial, F extends Frame<D>> {
   /** SCREEN5. The line may drop when only some results have the rows of the new history. */
   private onOtherHistory(): void {
     const { state } = this
-    const { base, drafts, writes } = state
+    const { base, committed, writes } = state
     this.onGap()
     this.dropFrame()
     this.dropContained()
     // Committed drafts leave the screen together with this base.
-    for (const [draft, version] of drafts) if (version !== undecided) drafts.set(draft, outdatedVersion + 1)
+    for (const draft of committed.keys()) committed.set(draft, outdatedVersion + 1)
     if (writes.resolved === writes.last) writes.version = 0
     base.version = outdatedVersion
     base.known!.forgetCatalogVersion()
@@ -422,10 +436,11 @@ class Turn<D extends Serial, F extends Frame<D>> {
     const { state } = this
     assert(isSubsequence(frame.drafts, run.drafts), 'SCREEN1: a frame has drafts of its run, in their order')
     this.publish([...this.visible(run.commits), { version: state.base.version!, resync: false, ops: changes }])
+    const hasOtherReads = frame.reads !== state.frame?.value.reads
     state.frame = { value: frame, ticket: run.ticket }
     if (frame.isPartial) this.rerun('now')
     state.run = tookMs > quickMs ? { type: 'resting', ticket: this.timer(tookMs * restFactor) } : { type: 'idle' }
-    this.noteUse()
+    if (hasOtherReads) this.noteUse()
   }
 
   /** The load begins again with the rows that it has fetched, and gets twice as long next time. */
@@ -507,10 +522,11 @@ class Turn<D extends Serial, F extends Frame<D>> {
     if (state.rerun === 'no') return this.publish(this.visible(commits))
     this.dropContained()
     if (state.page.type === 'absent') return
-    const [ticket, drafts] = [++state.tickets, this.draftsAbove(state.base)]
+    const [ticket, drafts] = [++state.tickets, state.drafts.all]
     state.rerun = 'no'
     state.run = { type: 'running', ticket, version: state.base.version, drafts, commits }
-    this.effects.push({ type: 'run', ticket, drafts })
+    const committed = state.frame && state.ranges && commits.flatMap(({ ops }) => ops)
+    this.effects.push({ type: 'run', ticket, drafts, committed })
   }
 
   private replace(): void {
@@ -650,20 +666,24 @@ class Turn<D extends Serial, F extends Frame<D>> {
     if (frame === undefined || drafts.size === 0) return false
     const { reads, isBlocked } = frame.value
     if (commits.some(({ ops }) => isBlocked || ops.some(({ key }) => reads.has(key)))) return true
-    for (const committed of drafts.values()) if (committed <= version) return true
+    for (const committed of this.state.committed.values()) if (committed <= version) return true
     return false
   }
 
   private draftsAbove({ version = 0 }: Base): readonly D[] {
-    const { drafts } = this.state
-    return inSerialOrder(drafts.keys()).filter(draft => drafts.get(draft)! > version)
+    const { drafts, committed } = this.state
+    return drafts.all.filter(draft => (committed.get(draft) ?? undecided) > version)
   }
 
   /** SCREEN3. Without a base and a snapshot on its way, the next base will have all commits. */
   private dropContained(): void {
-    const { drafts, base, pin } = this.state
-    const version = base.version ?? (pin.type === 'none' ? Number.MAX_SAFE_INTEGER : 0)
-    for (const [draft, committed] of drafts) if (committed <= version) drafts.delete(draft)
+    const { base, pin } = this.state
+    this.dropUpTo(base.version ?? (pin.type === 'none' ? Number.MAX_SAFE_INTEGER : 0))
+  }
+
+  private dropUpTo(version: number): void {
+    const { drafts, committed } = this.state
+    for (const [draft, at] of committed) if (at <= version && committed.delete(draft)) drafts.delete(draft)
   }
 
   /** Leaves out the changes that the drafts on the screen cover. */
@@ -746,8 +766,8 @@ class Turn<D extends Serial, F extends Frame<D>> {
   }
 }
 
-function assertInvariants<D, F extends Frame<D>>(state: State<D, F>): void {
-  const { base, replacement, frame, run, rerun, pin, feed, page, drafts } = state
+function assertInvariants<D extends Serial, F extends Frame<D>>(state: State<D, F>): void {
+  const { base, replacement, frame, run, rerun, pin, feed, page, drafts, committed } = state
   const head = headOf(state)
   const isCurrent = rerun === 'no' && run.type !== 'running'
   assert(frame === undefined ? !isCurrent : base.version !== undefined, 'SCREEN1: a base has a frame, or gets one')
@@ -756,7 +776,8 @@ function assertInvariants<D, F extends Frame<D>>(state: State<D, F>): void {
   assert(pin.type !== 'reached' || pin.version === head.version, 'SCREEN2: the base stands still at its snapshot')
   // Drafts are committed in their order.
   const oldest = frame?.value.drafts[0]
-  assert(!isCurrent || oldest === undefined || drafts.get(oldest)! > base.version!, 'SCREEN3: the base lacks a draft')
+  const isAbove = (draft: D): boolean => drafts.added.has(draft) && (committed.get(draft) ?? undecided) > base.version!
+  assert(!isCurrent || oldest === undefined || isAbove(oldest), 'SCREEN3: the base lacks a draft')
   const mayPause = head.version === undefined || pin.type === 'backoff' || pin.type === 'reached'
   assert(head.known === undefined || mayPause || feed.type !== 'closed', 'SCREEN4: known rows are watched')
   const isLoadedGuest = base.known !== undefined && base.version !== undefined
@@ -774,6 +795,7 @@ const emptyBase = ({ origin: { guest }, noRows }: Pick<State<never, never>, 'ori
 const isTransient = (error: unknown): boolean => isHarmonyError(error) && !isDenial(error) && error.code !== 'CLOSED'
 
 function isSubsequence<T>(some: readonly T[], all: readonly T[]): boolean {
+  if (some === all) return true
   let at = 0
   for (const one of all) if (one === some[at]) at++
   return at === some.length

@@ -25,11 +25,11 @@ import { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { originOf } from '../../database/equal-results.ts'
 import type { FramedPage, Frames } from '../../database/live-query-registry.ts'
 import type { LiveQuery } from '../../database/live-result.ts'
-import type { OwnWrites } from '../../database/transaction/own-writes.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import type { Call } from '../life/call.ts'
 import { type Below, DraftedState } from '../preview/drafted-state.ts'
 import { groundOf, type Preview, type PreviewHost, type ShownCreator } from '../preview/preview.ts'
+import type { Steps } from '../preview/steps.ts'
 import { Driver, type PageEffect, type PageSide } from './driver.ts'
 import { GuestResults, type View } from './guest-results.ts'
 import { catalogKey, type KnownOptions } from './known-rows.ts'
@@ -101,9 +101,9 @@ export class Screen implements Data, Frames, PageSide {
 
   /** The draft whose change a value shows, as it was read from a live result. */
   authorOf(value: unknown): Call | undefined {
-    if (this.shown === undefined || this.shown.state.writes.size === 0) return undefined
+    if (!this.shown?.steps.hasWrites) return undefined
     try {
-      return this.shown.authorOf(encodeValue(originOf(value)))
+      return this.shown.steps.authorOf(encodeValue(originOf(value)))
     } catch {
       return undefined // It cannot have been stored.
     }
@@ -111,11 +111,11 @@ export class Screen implements Data, Frames, PageSide {
 
   /** The draft without which the user would not see this document. */
   creatorOf(document: string): ShownCreator | undefined {
-    return this.displayed?.creators.get(document)
+    return this.displayed?.steps.creatorOf(document)
   }
 
   get mayShowDrafts(): boolean {
-    return [this.shown, this.driver.state.frame?.value.preview].some(one => (one?.state.writes.size ?? 0) > 0)
+    return [this.shown, this.driver.state.frame?.value.preview].some(one => one?.steps.hasWrites)
   }
 
   /** Whether the page, if it reads this document now, may get one that a preview has created. */
@@ -140,7 +140,7 @@ export class Screen implements Data, Frames, PageSide {
   }
 
   peek(key: Uint8Array) {
-    return this.shown?.state.writes.get(key) === undefined ? this.core.peek(key) : undefined
+    return this.shown?.steps.get(key) === undefined ? this.core.peek(key) : undefined
   }
 
   snapshot(): Promise<CoreSnapshot> {
@@ -186,7 +186,7 @@ export class Screen implements Data, Frames, PageSide {
     if (frame === undefined) return false
     if (base.known === undefined) return query.read(snapshot)
     const loader = replacement === undefined ? this.driver.loader : undefined
-    const view: View = { known: base.known, writes: frame.value.preview.state.writes, loader }
+    const view: View = { known: base.known, writes: frame.value.preview.steps, loader }
     this.results ??= new GuestResults({
       page: this.page!,
       isOnline: () => this.driver.state.origin.guest?.connection !== undefined,
@@ -247,8 +247,8 @@ export class Screen implements Data, Frames, PageSide {
     if (base.known !== undefined || !('snapshot' in pin)) return this.knownSnapshot()
     const { snapshot } = pin
     this.grantedState = snapshot.name
-    const { writes } = frame!.value.preview.state
-    this.readers.set(snapshot.name, writes.size === 0 ? core : new DraftedState(groundOf(core, snapshot), writes))
+    const { steps } = frame!.value.preview
+    this.readers.set(snapshot.name, steps.hasWrites ? new DraftedState(groundOf(core, snapshot), steps) : core)
     return snapshot
   }
 
@@ -259,10 +259,10 @@ export class Screen implements Data, Frames, PageSide {
     return { name: `${history}.known${++this.names}`, version: versionOf((version ?? 0) as never) }
   }
 
-  private readKnown(query: LiveQuery, below: Below, writes: OwnWrites, isPartial = () => false): Promise<boolean> {
+  private readKnown(query: LiveQuery, below: Below, writes: Steps, isPartial = () => false): Promise<boolean> {
     const snapshot = { ...this.knownSnapshot(), isPartial }
     const { core, readers } = this
-    readers.set(snapshot.name, writes.size === 0 ? below : new DraftedState({ core, below, snapshot }, writes))
+    readers.set(snapshot.name, writes.hasWrites ? new DraftedState({ core, below, snapshot }, writes) : below)
     return query.read(snapshot).finally(() => readers.delete(snapshot.name))
   }
 
