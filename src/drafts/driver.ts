@@ -164,6 +164,7 @@ export class DraftDriver implements SentDrafts {
       isTaken: document => !documents.hasCopy && documents.known.wasSeen(document),
       onPreview: call => this.creators.onPreview(call),
       authorCheckOf: call => this.authorCheckOf(call),
+      assertShowable: (...run) => this.sights.assertShowable(...run),
       awaitsBase: call => this.bases.isAwaited(call),
       argumentOf: call => (needsBase(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults,

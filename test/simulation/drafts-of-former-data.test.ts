@@ -362,3 +362,27 @@ describe('a merge', () => {
     expect([await w.room(), w.listed()]).toEqual(['a=edit b=edit c=edit e=shout', ''])
   })
 })
+
+test.each(['discard-local', 'merge'] as const)(
+  "%s never shows an edit of the former data on the room's document, where the next key would store it",
+  async onConflict => {
+    const w = await world(`shown ${onConflict}`)
+    const screen = await w.show()
+    const joining = w.phone.db.cluster.join(w.link, { onConflict })
+    if (onConflict === 'merge') await w.untilDropped()
+    else w.cluster.isolate('phone')
+    await w.cluster.advance(500)
+    w.queue.isHeld = true
+    w.phone.db.mutate.hold!('')
+    await w.edit()
+    w.phone.db.mutate.add!('x')
+    w.phone.db.mutate.shout!('x')
+    await w.cluster.advance(100)
+    expect(screen()).toBe('a=edit b=edit c=edit e=shout x=shout')
+    w.cluster.heal()
+    expect(await w.cluster.run(joining.then(screen))).toBe(`${untouched} x=shout`)
+    expect(w.phone.db.drafts.current!.flatMap(({ wouldBeRefused }) => wouldBeRefused?.code ?? []).join()).toBe(
+      allRefused,
+    )
+  },
+)

@@ -13,6 +13,7 @@ import { type ByteRange, equalBytes } from '../../base/bytes.ts'
 import { type ErrorCode, isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
+import { historyShownBy } from '../../core-ports/conflicts.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import type { CoreOp, CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import { RangeSet } from '../../core-ports/range-set.ts'
@@ -20,6 +21,7 @@ import { hasPassed, type Watermark } from '../../core-ports/serial-gaps.ts'
 import type { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
+import { sightOf } from '../format/draft-id.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
 import type { Revisions } from '../life/kept-defaults.ts'
@@ -40,6 +42,8 @@ export interface PreviewHost extends RecordingHost {
   readonly newSerials: NewSerials
   readonly revisions: Revisions
   readonly mutators: ReadonlyMap<string, AnyMutator>
+  /** As `Sights.assertShowable`, for a draft that was made on other data than the preview's. */
+  assertShowable(tx: CoreTransaction, call: Call, earlier: Steps): Promise<void>
   /** As `Bases.isAwaited`. */
   awaitsBase(call: Call): boolean
   /** Another object at each call, because a mutator may change it. */
@@ -124,6 +128,8 @@ export class Preview {
     const { below, snapshot } = ground
     const preview = new Preview(ground)
     if (calls.length === 0) return preview
+    // D40 and D41 depend on whose data these are, which no trace records.
+    if (former.history !== preview.history) return Preview.of(ground, calls, host)
     const isSameBase = former.ground.identity === ground.identity
     // The state may have drafts already whose sender does not know that yet.
     const executed = (isSameBase ? former.executed : undefined) ?? (await host.watermark.lastIn(below, snapshot))
@@ -242,6 +248,15 @@ export class Preview {
     }
   }
 
+  private get history(): string {
+    return historyShownBy(this.ground.snapshot.name)
+  }
+
+  private isForeign({ id }: Call): boolean {
+    const seen = sightOf(id)?.history
+    return seen !== undefined && seen !== this.history
+  }
+
   private take(step: Step): void {
     this.steps.push(step)
     const { lacks, reach, assumed } = step.trace
@@ -280,6 +295,7 @@ export class Preview {
           ofCreator = record.failureOfCreator()
           if (ofCreator !== undefined) throw ofCreator
           if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
+          if (this.isForeign(call)) await host.assertShowable(own, call, this.steps)
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },

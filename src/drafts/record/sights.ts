@@ -5,6 +5,7 @@
  * tells nothing of a mutator, or of a document that was not read. So while a join may discard the
  * data, the drafts also run on them, and each one that changes a stored row notes that in its base.
  */
+import { keyText } from '../../base/key-map.ts'
 import { catalogRow, isUsers } from '../../core-ports/backup-rows.ts'
 import { historyIn, historyShownBy } from '../../core-ports/conflicts.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
@@ -17,13 +18,24 @@ import { refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
 import type { Target } from '../life/state.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
-import { changesStored } from '../send/own-data.ts'
+import type { Steps } from '../preview/steps.ts'
+import {
+  assertNotDropped,
+  assertNoUnseenRow,
+  assertNoVerdict,
+  changesStored,
+  type DataIn,
+  isOfDropped,
+  isOfOtherData,
+} from '../send/own-data.ts'
 import type { SenderOptions } from '../send/sender.ts'
 import type { DeviceDocuments } from './device-documents.ts'
 import { Passes } from './passes.ts'
 
 const local = { ...readOptions({ consistency: 'local', timeoutMs: 1000 }), isLive: true }
 const trial = { retries: 0, timeoutMs: local.timeoutMs }
+
+const rowName = (space: string, key: Uint8Array): string => JSON.stringify([space, keyText(key)])
 
 type LayoutOf = CollectionLayer<unknown>['layoutOf'] | undefined
 
@@ -39,7 +51,7 @@ export class Sights {
   private status: StatusSnapshot | undefined
   private isDiscarding = false
   /** The rows that drafts on dropped data have written in the room. */
-  readonly drafted = new Set<string>()
+  private readonly drafted = new Set<string>()
   /** The preview of the last pass. The next one builds on it. */
   private latest: Preview | undefined
   // If the data are gone already, the ids of the drafts are all that is known.
@@ -77,8 +89,28 @@ export class Sights {
     for (const call of this.host.state.undecided.all) this.onListed(call)
   }
 
-  /** Tells the app's keys and documents from the rows of indexes and totals. */
-  dataIn(catalog: Uint8Array | undefined): (key: Uint8Array) => boolean {
+  /** Call it after the sender has run a draft that was made on dropped data. @throws ABSENT */
+  async assertSendable(tx: CoreTransaction, call: Call): Promise<void> {
+    await assertNoUnseenRow(tx, call, this.dataIn, (space, key) => this.drafted.has(rowName(space, key)))
+    for (const { ref, writes } of tx.parts) for (const { key } of writes.ops) this.drafted.add(rowName(ref.name, key))
+  }
+
+  /**
+   * Refuses in a preview what the sender will refuse. Otherwise the room's document would show the
+   * former text, and the next keystroke would store it.
+   * @throws ABSENT
+   */
+  async assertShowable(tx: CoreTransaction, call: Call, earlier: Steps): Promise<void> {
+    const status = this.core.statusSnapshot()
+    if (!isOfOtherData(call, status)) return
+    await tx.finishDocuments()
+    await assertNoVerdict(tx, status, new Set())
+    if (!isOfDropped(call, status)) return
+    assertNotDropped(call)
+    await assertNoUnseenRow(tx, call, this.dataIn, (_, key) => earlier.get(key) !== undefined)
+  }
+
+  private readonly dataIn: DataIn = catalog => {
     const layout = catalog && this.layoutOf?.(catalog)
     return key => isUsers(key) || layout?.isDocument(key) === true
   }
@@ -123,7 +155,7 @@ export class Sights {
     const run = async (tx: CoreTransaction): Promise<void> => {
       await call.inContext(() => call.codeIn(host.mutators)!(tx, host.argumentOf(call)))
       await tx.documentsWritten()
-      isOnStored = await changesStored(tx, this)
+      isOnStored = await changesStored(tx, this.dataIn)
       throw new Error('only a trial')
     }
     const end = await db.transaction(tx => run(tx as CoreTransaction), trial).catch(refusalOf)

@@ -6,7 +6,6 @@
  *      unrelated database. `../record/sights.ts` marks it while the document is still there.
  */
 import { HarmonyError } from '../../base/errors.ts'
-import { keyText } from '../../base/key-map.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
 import { historyIn } from '../../core-ports/conflicts.ts'
 import { verdictRow } from '../../core-ports/merge-verdicts.ts'
@@ -20,11 +19,11 @@ import type { Call } from '../life/call.ts'
 
 const keysAtOnce = 1000
 
-/** See `../record/sights.ts`. */
-export interface DroppedRows {
-  readonly drafted: Set<string>
-  dataIn(catalog: Uint8Array | undefined): (key: Uint8Array) => boolean
-}
+/** Tells the app's keys and documents from the rows of indexes and totals. */
+export type DataIn = (catalog: Uint8Array | undefined) => (key: Uint8Array) => boolean
+
+/** Whether an earlier draft has written this row. */
+export type IsDrafted = (space: string, key: Uint8Array) => boolean
 
 /**
  * Whether the draft was made on another cluster than the present one and its predecessor. A draft
@@ -53,22 +52,19 @@ export function assertNotDropped({ id, defaults }: Call): void {
 /**
  * A screen shows dropped data for a moment longer, and a mutator of that time has never run on
  * them. Of the room's rows, its user has seen only those that the drafts before it have written.
- * Call it after each draft that was made on dropped data.
  * @throws As `assertNoVerdict`.
  */
-export async function assertNoUnseenRow(tx: CoreTransaction, call: Call, sights: DroppedRows): Promise<void> {
-  if (call.isOfApp && call.defaults.base.isOnStored === undefined && (await changesStored(tx, sights))) throw dropped()
-  for (const part of tx.parts) for (const { key } of part.writes.ops) sights.drafted.add(rowName(part, key))
+export async function assertNoUnseenRow(tx: CoreTransaction, call: Call, dataIn: DataIn, isDrafted: IsDrafted) {
+  const isUnchecked = call.isOfApp && call.defaults.base.isOnStored === undefined
+  if (isUnchecked && (await changesStored(tx, dataIn, isDrafted))) throw dropped()
 }
 
-const rowName = ({ ref }: DonePart, key: Uint8Array): string => JSON.stringify([ref.name, keyText(key)])
-
 /** Whether the transaction changes a stored key or document, other than a drafted one. */
-export async function changesStored(tx: CoreTransaction, rows: DroppedRows): Promise<boolean> {
+export async function changesStored(tx: CoreTransaction, dataIn: DataIn, isDrafted?: IsDrafted): Promise<boolean> {
   for (const part of tx.parts) {
-    const keys = part.writes.ops.map(({ key }) => key).filter(key => !rows.drafted.has(rowName(part, key)))
+    const keys = part.writes.ops.map(({ key }) => key).filter(key => !isDrafted?.(part.ref.name, key))
     const [catalog] = rawRows(await part.reads.unrecorded([catalogRow], readDefaults))
-    if (await hasAny(part, keys.filter(rows.dataIn(catalog?.value)))) return true
+    if (await hasAny(part, keys.filter(dataIn(catalog?.value)))) return true
   }
   return false
 }

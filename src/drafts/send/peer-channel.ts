@@ -30,7 +30,7 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
-import { assertNotDropped, assertNoUnseenRow, assertNoVerdict, isOfDropped, isOfOtherData } from './own-data.ts'
+import { assertNotDropped, assertNoVerdict, isOfDropped, isOfOtherData } from './own-data.ts'
 import { assertOwnRoom } from './own-room.ts'
 import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
@@ -190,7 +190,7 @@ export class PeerChannel implements DraftChannel {
       if (creator && isDisplaced(claim, attempt.inserted.get(creator.serial))) break
       await inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
       if (isForeign) await assertNoVerdict(tx, status, checked)
-      if (isOnDropped) await assertNoUnseenRow(tx, call, this.options.life.sights)
+      if (isOnDropped) await this.options.life.sights.assertSendable(tx, call)
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break

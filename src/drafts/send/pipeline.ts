@@ -15,6 +15,7 @@ import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isFullRoom } from '../../core-ports/full-room.ts'
 import type { AuthorCheck } from '../../database/transaction/defaults.ts'
+import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { hasBase } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
@@ -25,11 +26,10 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { gaveWay } from './full-room.ts'
-import type { DroppedRows } from './own-data.ts'
 
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {
-  readonly sights: DroppedRows
+  readonly sights: { assertSendable(tx: CoreTransaction, call: Call): Promise<void> }
   /** Called with the next drafts. Another tab may not have announced them, or their defaults. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */
