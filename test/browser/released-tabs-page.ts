@@ -4,7 +4,24 @@ import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import { openBoard, type TabOptions } from '../released/board-tab.ts'
 import { openShop } from '../released/shop-tab.ts'
 
-export { burst, card, cardCount, close, kept, logOf, pendingCount, run, self, share } from '../released/board-tab.ts'
+export {
+  burst,
+  card,
+  cardCount,
+  close,
+  draftStates,
+  exported,
+  health,
+  insert,
+  join,
+  joined,
+  kept,
+  logOf,
+  pendingCount,
+  run,
+  self,
+  share,
+} from '../released/board-tab.ts'
 export { putBackProfile } from '../released/browser-stores.ts'
 export { sentShopping } from '../released/shop-tab.ts'
 

@@ -2,6 +2,7 @@
  * Shared tabs of releases from 0.3 on: this build continues what they have stored, and their real
  * code runs in a tab beside it.
  */
+import { randomFillSync } from 'node:crypto'
 import { type BrowserContext, expect, type Page, test } from '@playwright/test'
 import { type TemporaryFolder, temporaryFolder } from '../node/cli-kit.ts'
 import type { Build as NodeBuild } from '../released/app.ts'
@@ -117,6 +118,43 @@ for (const release of releasesWith('opfs-tabs')) {
         await start(context, 'current', options)
         await expect.poll(() => call(older, 'cardCount'), { timeout: 40_000 }).toBe(1)
         await expect.poll(() => call(older, 'pendingCount')).toBe(0)
+      })
+
+    if (release === '0.6')
+      test('WHOLE5 a released client merges through a holder of this build', async ({ context }) => {
+        const listener = await site.listen()
+        site.signal(listener)
+        const line = await site.line(listener, 0)
+        const laptop = await site.peer(await built<NodeBuild>('index'), 'laptop')
+        await laptop.collections.cards.insert({ id: 'same', title: 'theirs', list: 'own', price: 1 })
+        for (let n = 0; n < 6; n++) await laptop.put(['photo', n], randomFillSync(new Uint8Array(200_000)))
+        const link = await laptop.cluster.share({ via: `ws://${line.address}/signal` })
+        // Without WebRTC, the download stays on the line that the test holds.
+        await context.addInitScript(() => {
+          RTCPeerConnection.prototype.setRemoteDescription = () => new Promise(() => {})
+        })
+        const holder = await start(context, 'current', { name: 'own', storage: 'opfs' })
+        const client = await start(context, 'released', { name: 'own', storage: 'opfs' })
+        const bothShow = (expected: unknown, name: Parameters<typeof call>[1], ...args: unknown[]) =>
+          Promise.all([holder, client].map(tab => expect.poll(() => call(tab, name, ...args)).toEqual(expected)))
+        const titles = ['theirs', 'mine', 'early', 'late']
+        await call(client, 'insert', 'same', 'mine')
+        await call(client, 'insert', 'early')
+        await bothShow(['mine', 'early'], 'exported', titles)
+
+        line.holdAfter(300_000)
+        await call(client, 'join', link, 'merge')
+        await expect.poll(line.isHolding).toBe(true)
+        await bothShow(expect.stringMatching(/electing|no-quorum/), 'health')
+        await call(client, 'insert', 'late')
+        for (const tab of [holder, client])
+          expect(await call(tab, 'exported', titles, { consistency: 'local' })).toEqual(['mine', 'early'])
+
+        line.release()
+        expect(await call(client, 'joined')).toBe('joined')
+        await bothShow([], 'draftStates')
+        await bothShow(['theirs', 'early', 'late'], 'exported', titles)
+        await bothShow('ok', 'health')
       })
 
     for (const [first, second] of [

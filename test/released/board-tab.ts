@@ -40,5 +40,24 @@ export async function card(id: string, how: 'insert' | 'upsert' = 'insert'): Pro
 export const cardCount = () => db.collections.cards.count()
 export const pendingCount = () => db.drafts.current!.filter(({ state }) => state !== 'refused').length
 export const share = (via?: string) => db.cluster.share(via === undefined ? {} : { via })
+let joining: Promise<string>
+const codeOf = ({ code }: { code: string }) => code
+export function join(link: string, onConflict: 'fail' | 'merge' | 'discard-local'): void {
+  joining = db.cluster.join(link, { onConflict, role: 'learner' }).then(() => 'joined', codeOf)
+}
+export const joined = () => joining
+export const health = () => db.cluster.status().health
+export const insert = (id: string, title = id) => db.draft.cards.insert({ id, title, list: id, price: 1 }).kept
+export const draftStates = () => db.drafts.current!.map(({ state }) => state)
+/** Those of the titles that an export has, or the code of its error. */
+export async function exported(titles: readonly string[], options?: browser.ExportOptions) {
+  try {
+    let text = ''
+    for await (const chunk of db.export({ format: 'jsonl', ...options })) text += new TextDecoder().decode(chunk)
+    return titles.filter(title => text.includes(`"${title}"`))
+  } catch (error) {
+    return codeOf(error as browser.HarmonyError)
+  }
+}
 export const self = () => db.cluster.status().self
 export const close = () => db.close()
