@@ -2,7 +2,8 @@
  * Builds the browser's worker as one classic script, and puts it as a string into the module that
  * the page imports (`platform/browser/page/inlined-worker.ts`).
  */
-import { build, type Metafile, type Plugin, transform } from 'esbuild'
+import { build, type Metafile, type Plugin } from 'esbuild'
+import { minifySync } from 'vite'
 
 export const browserTarget = 'es2022'
 
@@ -44,6 +45,21 @@ const deflateOnDemand: Plugin = {
   },
 }
 
+/**
+ * An app's bundler cannot minify a string. The output of Vite's minifier is 3 % smaller after gzip
+ * than that of esbuild. Functions and classes keep their names for stack traces, which costs 4 %.
+ */
+function minified(script: string): string {
+  const keepNames = { function: true, class: true }
+  const { code, errors } = minifySync('worker.js', script, {
+    mangle: { keepNames },
+    compress: { target: browserTarget, keepNames },
+    codegen: { legalComments: 'inline' },
+  })
+  if (errors.length > 0) throw new Error(`the worker cannot be minified: ${errors[0]!.message}`)
+  return code
+}
+
 async function buildWorker(): Promise<BuiltWorker> {
   const { outputFiles, metafile } = await build({
     entryPoints: ['platform/browser/worker/entry.ts'],
@@ -59,12 +75,10 @@ async function buildWorker(): Promise<BuiltWorker> {
     tsconfigRaw: { compilerOptions: { alwaysStrict: true, useDefineForClassFields: false } },
     plugins: [withoutDynamicImports, deflateOnDemand],
   })
-  // In a script without imports and exports, esbuild shortens only local names. So stack traces
-  // name functions and classes, for 4 % more after gzip and at no cost while the worker runs.
-  const { code } = await transform(outputFiles[0]?.text ?? '', { minify: true, target: browserTarget })
-  if (/(?<![.\w$])import\("/.test(code))
+  const script = `"use strict";(()=>{${outputFiles[0]!.text}})()`
+  if (/(?<![.\w$])import\("/.test(script))
     throw new Error('the worker calls import(), but a worker from blob: cannot find the files of the package')
-  return { source: `"use strict";(()=>{${code}})();\n`, metafile }
+  return { source: `${minified(script)}\n`, metafile }
 }
 
 export const inlinedWorker = (onBuilt: (worker: BuiltWorker) => void = () => {}): Plugin => ({
