@@ -26,6 +26,7 @@ import { join } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 import { defineConfig, type Options } from 'tsup'
 import { fewFiles } from './scripts/few-files.ts'
+import { fewNodeFiles } from './scripts/few-node-files.ts'
 import { importComments } from './scripts/import-comments.ts'
 import { type BuiltWorker, browserTarget, inlinedWorker } from './scripts/inline-worker.ts'
 import { withoutMemberComments } from './scripts/member-comments.ts'
@@ -164,7 +165,7 @@ export default defineConfig([
     target: nodeTarget,
     // Names and lines stay, for stack traces.
     minifySyntax: true,
-    esbuildPlugins: [poolThreadSource],
+    esbuildPlugins: [poolThreadSource, fewNodeFiles],
     plugins: [withoutMemberComments],
     skipNodeModulesBundle: true,
     define: { 'process.env.HARMONYDB_VERSION': JSON.stringify(manifest.version) },

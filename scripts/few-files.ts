@@ -8,7 +8,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import type { Metafile, Plugin } from 'esbuild'
+import type { Metafile, Plugin, PluginBuild } from 'esbuild'
 
 const opening = 'platform/browser/page/open.ts'
 /** It is requested together with `open`. */
@@ -64,14 +64,18 @@ function moreImports(plain: Metafile): Map<string, readonly string[]> {
   )
 }
 
+/** @param imports By the absolute path of the module that gets them. */
+export function addImports(onLoad: PluginBuild['onLoad'], imports: ReadonlyMap<string, readonly string[]>): void {
+  onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+    const lines = imports.get(path)?.map(module => `import ${JSON.stringify(resolve(module))}`)
+    return lines && { contents: [await readFile(path, 'utf8'), ...lines].join('\n'), loader: 'ts' }
+  })
+}
+
 export const fewFiles: Plugin = {
   name: 'few-files',
   async setup({ esbuild, initialOptions, onLoad }) {
     const plain = await esbuild.build({ ...initialOptions, plugins: [], external: [], write: false, metafile: true })
-    const imports = moreImports(plain.metafile)
-    onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      const lines = imports.get(path)?.map(module => `import ${JSON.stringify(resolve(module))}`)
-      return lines && { contents: [await readFile(path, 'utf8'), ...lines].join('\n'), loader: 'ts' }
-    })
+    addImports(onLoad, moreImports(plain.metafile))
   },
 }

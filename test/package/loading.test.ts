@@ -1,8 +1,9 @@
 /** What the built scripts do and need while they load. */
 import { execFileSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { build } from 'esbuild'
 import { expect, it } from 'vitest'
 import { root } from './packing.ts'
 
@@ -44,4 +45,19 @@ it("a database works in Node.js without the text coders, which Jest's jsdom lack
   const script = pathToFileURL(join(root, 'dist/node/index.js')).href
   const read = execFileSync(process.execPath, ['--input-type=module', '-e', program, script], { encoding: 'utf8' })
   expect(JSON.parse(read)).toEqual(['a'.repeat(1000), `${'a'.repeat(1000)}€`])
+})
+
+it('Node.js imports the package from a few files, which lack the server for guests', async () => {
+  const entry = 'dist/node/index.js'
+  const options = { bundle: true, write: false, metafile: true, format: 'esm', packages: 'external' } as const
+  const { inputs } = (await build({ ...options, absWorkingDir: root, entryPoints: [entry], ignoreAnnotations: true }))
+    .metafile
+  const files = new Set([entry])
+  for (const file of files)
+    for (const { path, kind, external } of inputs[file]!.imports)
+      if (kind === 'import-statement' && !external) files.add(path)
+  expect(files.size).toBeLessThanOrEqual(6)
+  const code = [...files].map(file => readFileSync(join(root, file), 'utf8')).join('')
+  const has = (module: string): boolean => code.includes(`\n// ${module}\n`)
+  expect([has('platform/node/open.ts'), has('src/sync/server/guest-host.ts')]).toEqual([true, false])
 })

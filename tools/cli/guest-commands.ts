@@ -2,7 +2,6 @@
  * `harmonydb invite`, `revoke` and `rules explain`: what the operator of a host does for guests.
  */
 
-import { explainRule } from '../../platform/node/guests/explain-rule.ts'
 import { unwrap } from '../../src/base/errors.ts'
 import { parseKey, parseValue, signedInvitation } from '../../src/index.ts'
 import { type CommonOptions, withTarget } from './data-commands.ts'
@@ -72,6 +71,7 @@ export async function explainRules(
     const report = (error: unknown): void => output.note(describe((error as Error).cause))
     const room = options.room ?? state.cluster.status().room
     const who = { id: options.as, claims: options.claims ?? {}, ...(room === undefined ? {} : { room }) }
+    const { explainRule } = await import('../../platform/node/guests/explain-rule.ts')
     const { allowed, rule, reason, reads } = await explainRule(rules, who, write, state, report)
     const by = rule === undefined ? '' : ` by the rule "${rule}"`
     const text = allowed ? `allowed${by}` : `refused${by}: ${reason}`

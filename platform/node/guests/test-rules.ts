@@ -1,5 +1,4 @@
 /** `testRules`: tries out the rules for guests on a database in memory, in the tests of an app. */
-import { collectionLayer } from '../../../src/collections/layer.ts'
 import {
   type AddOp,
   createDatabase,
@@ -10,7 +9,6 @@ import {
   type RulesTest,
   shown,
 } from '../../../src/index.ts'
-import { explainWrite, RuleCrash } from '../../../src/sync/server/guest-host.ts'
 import { nodeClock } from '../host.ts'
 import { openNodeCore } from '../open.ts'
 
@@ -38,10 +36,12 @@ export async function testRules(rules: Rules, { who, state = [], write }: RulesT
     if (!['put', 'delete', 'add'].includes(op?.type))
       throw invalid(`the type of a write must be put, delete or add, not ${shown(op?.type)}`)
   }
+  const { collectionLayer } = await import('../../../src/collections/layer.ts')
+  const { explainWrite, RuleCrash } = await import('../../../src/sync/server/guest-host.ts')
   const collections = rules.collections && collectionLayer(rules.collections)
   await using db = createDatabase(await openNodeCore({ name: 'rules', storage: 'memory' }), undefined, { collections })
   for (const [key, value] of entries) await db.put(key, value)
-  let crash: RuleCrash | undefined
+  let crash: Error | undefined
   const verdicts = await explainWrite({
     rules,
     who: { room: 'test', ...(typeof who === 'string' ? { id: who, claims: {} } : who) },
