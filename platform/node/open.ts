@@ -273,7 +273,7 @@ export interface NodeOpenOptions
   readonly openOwnSocket?: NodeRendezvousOptions['openOwnSocket']
 }
 
-type NodeCore = Core & Pick<LocalCore, 'expectJoin'>
+type NodeCore = Core & Pick<LocalCore, 'expectJoin' | 'noteJoin'>
 
 /**
  * Opens the core below `open`, for the command line, which also serves it to other processes.
@@ -529,6 +529,7 @@ function hosted(core: NodeCore, keepAlive: KeepAlive, load: () => Promise<void>)
     background: core,
     space: name => hostedSpace(core.space(name), keepAlive),
     expectJoin: options => core.expectJoin(options),
+    noteJoin: options => keepAlive.during(() => core.noteJoin(options)),
     join(options) {
       // INVITE7 holds while the transport loads, too.
       const endExpecting = core.expectJoin(options)

@@ -454,6 +454,11 @@ export class LocalCore extends LocalSpace implements Core {
     }
   }
 
+  /** For `serve`, which never gives up its join. See `Room.noteJoin`. */
+  noteJoin(options: CoreJoin | undefined): Promise<unknown> {
+    return this.room.noteJoin(options).then(() => this.statusFeed.pushNow())
+  }
+
   /** For the hosts of a cell, which have links of their own. */
   joinAsPeer(join: PeerJoin): Promise<void> {
     return this.settle(done => this.adoption.join(join, done))

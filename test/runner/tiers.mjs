@@ -86,7 +86,7 @@ export const gated = {
       full-room-drafts guest-attack guest-limits guest-memory held-states history-option host-backup* host-rebuild
       host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload import-columns import-documents import-order
       level log-* member-histories member-limits member-traffic members new-collections open-cost operating operators
-      pool-writers readers released-command released-mixed released-queries released-sync released-tickets
+      pool-writers readers released-command released-mixed released-new-server released-queries released-sync released-tickets
       released-upgrade released-words routers/* rtc rtc-adoption rtc-conformance rtc-own-stack rule-limits rules-file runtimes
       serve-app-errors share signaling-attack storage-gone tcp threads vite witness-heap witness-server writers`,
   },

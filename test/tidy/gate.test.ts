@@ -20,7 +20,7 @@ describe('the gate', () => {
   it('always runs every part, npm test, the kept plans, the released stores and each browser', () => {
     const { jobs: basic } = planOf([])
     expect(gateJobs(all, []).map(({ name }) => name)).toEqual(all.map(({ name }) => name))
-    const withoutStores = /released-(command|mixed|queries|sync|tickets|upgrade|words)\./
+    const withoutStores = /released-(command|mixed|new-server|queries|sync|tickets|upgrade|words)\./
     const kept = namesIn(all).filter(name => /released|lifetime-plans/.test(name) && !withoutStores.test(name))
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !always.includes(name))).toEqual([])

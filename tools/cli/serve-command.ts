@@ -148,7 +148,9 @@ export async function serve(given: ServeOptions, output: Output, stopped: Promis
   let timers: Awaited<ReturnType<typeof runTimers>> | undefined
   let running: RunningWitness | undefined
   try {
-    if (expected !== undefined) endExpecting = core.expectJoin(coreJoin({ ...expected, signaling: [] }))
+    const coming = expected && coreJoin({ ...expected, signaling: [] })
+    if (coming !== undefined) endExpecting = core.expectJoin(coming)
+    await core.noteJoin(coming)
     running = await runWitness(options.witness, tell)
     const isSocket = (path: string) => path === signalPath || path === controlPath || (!!rules && isGuestPath(path))
     const { server, address, local } = await daemon.listen('/health', request => isSocket(pathOf(request)))

@@ -37,6 +37,8 @@ export function decodeHome(bits: number): Home {
   return { standing: bits & 1 ? 'left' : bits & 2 ? 'member' : 'asked', room: hashIn(bits) }
 }
 
+export const hasBeenMember = ({ standing }: Home): boolean => standing === 'member' || standing === 'left'
+
 export const isElsewhere = (home: Home, room: RoomHash): boolean => home.standing !== 'none' && home.room !== room
 
 /** The peer's cluster is in this room, or was when the peer left it. */

@@ -5,7 +5,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
-import { decodeHome, isAtHome, roomHash } from '../../cluster/life/home.ts'
+import { decodeHome, hasBeenMember, isAtHome, roomHash } from '../../cluster/life/home.ts'
 import { closed } from '../../cluster/life/messages.ts'
 import { fatalError } from '../../cluster/refusals.ts'
 import type { Holding } from '../../core-ports/holding.ts'
@@ -86,10 +86,27 @@ export class Room {
   }
 
   get holding(): Holding {
-    const { link, view, expected } = this
-    // A tool does not join the room of the stored link, but the device is on its way there.
-    const isLinked = link !== undefined && view.stay === undefined && !view.hasData
-    return holdingOf(view, expected[0] ?? (isLinked ? { room: decodeLink(link).room, bootstrap: false } : undefined))
+    return holdingOf(this.view, this.expected[0] ?? this.storedJoin)
+  }
+
+  /** A tool joins no room, but the file may say that an empty device is on its way to one. */
+  private get storedJoin(): Pick<CoreJoin, 'room' | 'bootstrap'> | undefined {
+    const { link, view } = this
+    if (view.stay !== undefined || view.hasData) return undefined
+    const room = link === undefined ? this.sought : decodeLink(link).room
+    return room === undefined ? undefined : { room, bootstrap: false }
+  }
+
+  /** Release 0.6 keeps the note when it writes or joins, so the store has the last word. */
+  private get sought(): string | undefined {
+    const { file, view } = this
+    return file.sought === undefined || view.hasData || hasBeenMember(view.home) ? undefined : file.sought
+  }
+
+  /** WHOLE5. Stores that this join is unfinished, in place of an earlier one. Never rejects. */
+  noteJoin(join?: CoreJoin): Promise<unknown> {
+    this.file.sought = join?.bootstrap === false && this.holding !== 'room' ? join.room : undefined
+    return this.saveNotes()
   }
 
   /** The join of the stay, or else one that is about to begin. */
@@ -229,6 +246,8 @@ export class Room {
     this.stays.onChange()
     const { discards } = this.file
     if (discards.length > 0 && isVoid(discards[0]!, this.view)) this.noteDiscards(discards.slice(1))
+    // Until its end, a join may still drop the store that outdates the note.
+    if (this.file.sought !== this.sought && (this.view.isMember || !this.isExpecting)) void this.noteJoin()
     this.send(tick)
   }
 
@@ -372,11 +391,15 @@ export class Room {
     return this.file.save()
   }
 
-  /** A full disk is a reason to discard, so the notes may have to do with memory. */
   private noteDiscards(discards: readonly Discard[]): void {
     if (discards.length + this.file.discards.length === 0) return
     this.file.discards = discards
-    this.file.save().catch(error => isHarmonyError(error, 'QUOTA') || this.report(error))
+    void this.saveNotes()
+  }
+
+  /** A full disk is a reason to discard, so the notes may have to do with memory. */
+  private saveNotes(): Promise<unknown> {
+    return this.file.save().catch(error => isHarmonyError(error, 'QUOTA') || this.report(error))
   }
 
   /** SEAL9. A server that the room has left may be gone for good, so only the others count. */

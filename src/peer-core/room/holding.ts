@@ -4,7 +4,7 @@
  * The state is not stored. That write would not be atomic with the drop of the store, and an
  * earlier release would leave it stale.
  */
-import { type Home, isAtHome, isElsewhere, roomHash } from '../../cluster/life/home.ts'
+import { type Home, hasBeenMember, isAtHome, isElsewhere, roomHash } from '../../cluster/life/home.ts'
 import type { Holding } from '../../core-ports/holding.ts'
 import type { CoreJoin } from '../../core-ports/ports.ts'
 
@@ -28,7 +28,7 @@ export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstr
     return !hasArrived ? 'former' : copy.isRedundant ? 'room' : 'merging'
   }
   const join = stay ?? coming
-  const hasHome = home.standing === 'member' || home.standing === 'left'
+  const hasHome = hasBeenMember(home)
   // To another room, the part that a device has left with counts as data.
   const hasPart = home.isPartial === true && (join === undefined || !isElsewhere(home, roomHash(join.room)))
   // The store is that of the room's cluster, and has at most a part of its data.

@@ -3,8 +3,8 @@
  * value, and the last one counts. Releases before 0.3 ignore the file.
  *
  * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
- * are the other `Links`, the passages and the discards, in a list of one element. They hold only
- * for the record that follows them. Without a link, that is a record which is no value.
+ * are the other `Links`, the passages, the discards and `sought`, in a list of one element. They
+ * hold only for the record that follows them. Without a link, that is a record which is no value.
  */
 
 import type { LinkJoinOptions } from '../../api/types.ts'
@@ -54,7 +54,7 @@ export interface Discard {
   readonly generation: number
 }
 
-type Stored = Links & { readonly passages?: readonly Passage[]; readonly discards?: readonly Discard[] }
+type Stored = Links & Partial<Pick<LinkFile, 'passages' | 'discards' | 'sought'>>
 
 const noLink = Uint8Array.of(0xff)
 
@@ -66,6 +66,8 @@ export class LinkFile {
   /** `save` stores these, too. */
   passages: readonly Passage[] = []
   discards: readonly Discard[] = []
+  /** The room that `serve` may not found, and has not joined yet. */
+  sought: string | undefined
   /** The links as of the last call, which may not be durable yet. */
   private links: Links = {}
   private readonly directory: Directory
@@ -86,10 +88,11 @@ export class LinkFile {
       if (typeof value === 'boolean') this.compress = value
       else if (Array.isArray(value)) others = value[0]
       else {
-        const { passages = [], discards = [], ...links } = others
+        const { passages = [], discards = [], sought, ...links } = others
         this.links = { ...links, remembered: value as Remembered | undefined }
         this.passages = passages
         this.discards = discards
+        this.sought = sought
         others = {}
       }
     })
@@ -118,9 +121,9 @@ export class LinkFile {
   }
 
   private recordsOf(links: Links): readonly Uint8Array[] {
-    const { passages, discards, compress } = this
+    const { passages, discards, sought, compress } = this
     const notes = { ...(passages.length > 0 && { passages }), ...(discards.length > 0 && { discards }) }
-    return recordsOf({ ...links, ...notes }, compress)
+    return recordsOf({ ...links, ...notes, ...(sought && { sought }) }, compress)
   }
 }
 
