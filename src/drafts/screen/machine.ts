@@ -156,7 +156,7 @@ export interface State<D extends Serial, F> {
   page: { readonly type: Page; readonly ticket: number }
   /** What the results depend on. Undefined until they have read this base. */
   ranges: RangeSet | undefined
-  /** `ranges` plus the reads of the drafts. */
+  /** Covers `ranges` and the reads of the drafts. */
   inUse: RangeSet
   want: Want | undefined
   /** After so many round trips, a load yields. */
@@ -440,7 +440,8 @@ class Turn<D extends Serial, F extends Frame<D>> {
     state.frame = { value: frame, ticket: run.ticket }
     if (frame.isPartial) this.rerun('now')
     state.run = tookMs > quickMs ? { type: 'resting', ticket: this.timer(tookMs * restFactor) } : { type: 'idle' }
-    if (hasOtherReads) this.noteUse()
+    // Only a guest evicts rows, and so has to know which ranges are no longer in use.
+    if (hasOtherReads && (state.origin.guest !== undefined || !state.inUse.covers(frame.reads))) this.noteUse()
   }
 
   /** The load begins again with the rows that it has fetched, and gets twice as long next time. */

@@ -56,3 +56,19 @@ it('a draft decodes about as much with 100 collections as with 10', async () => 
   const many = await numbersDecodedByDrafts(100)
   expect(many).toBeLessThan(1.2 * (await numbersDecodedByDrafts(10)))
 })
+
+it('a draft compares no ranges of the results that it does not concern', async () => {
+  const { core, db } = await open()
+  const outbox = await openFileOutbox(createMemoryDirectory(), nodeRandom)
+  await openDrafts(db, { core, outbox, mutators: {}, random: nodeRandom })
+  const ids = Array.from({ length: 200 }, (_, id) => id)
+  await db.collections.notes.putMany(ids.map(id => ({ id, text: '' })))
+  const results = ids.map(id => db.collections.notes.liveOne(id))
+  for (const result of results) result.subscribe(() => {})
+  await Promise.all(results.map(({ ready }) => ready))
+  await db.draft.notes.update(1, { text: 'first' }).committed
+  const covers = vi.spyOn(RangeSet.prototype, 'covers')
+  await db.draft.notes.update(7, { text: 'new' }).committed
+  expect(results[7]!.current).toMatchObject({ text: 'new' })
+  expect(covers.mock.calls.flatMap(([{ ranges }]) => ranges).length).toBeLessThan(ids.length / 4)
+})
