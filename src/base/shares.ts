@@ -10,12 +10,13 @@ import { assert } from './assert.ts'
 /** A path in the tree: address, user, room. All tenants of one tree have the same length. */
 export type Tenant = readonly string[]
 
-export interface Claim<T> {
+/** A part of the budget that a tenant holds, or waits for. */
+export interface Demand<T> {
   readonly item: T
   readonly tenant: Tenant
 }
 
-/** Siblings form a ring. The leaves are claims. */
+/** Siblings form a ring. The leaves are demands. */
 class Branch<T> {
   readonly parent: Branch<T> | undefined
   readonly name: string
@@ -25,7 +26,7 @@ class Branch<T> {
   first: Branch<T> | undefined
   next: Branch<T> = this
   previous: Branch<T> = this
-  claim: Claim<T> | undefined
+  demand: Demand<T> | undefined
 
   constructor(parent?: Branch<T>, name = '') {
     this.parent = parent
@@ -64,7 +65,7 @@ class Branch<T> {
 
 export class Shares<T = undefined> {
   private readonly root = new Branch<T>()
-  private readonly leaves = new Map<Claim<T>, Branch<T>>()
+  private readonly leaves = new Map<Demand<T>, Branch<T>>()
 
   get total(): number {
     return this.root.amount
@@ -81,25 +82,25 @@ export class Shares<T = undefined> {
     return [...this.leaves.keys()].map(({ item }) => item)
   }
 
-  add(tenant: Tenant, item: T, amount = 1): Claim<T> {
+  add(tenant: Tenant, item: T, amount = 1): Demand<T> {
     const leaf = new Branch(tenant.reduce((at, name) => at.child(name), this.root))
-    leaf.claim = { item, tenant }
-    this.leaves.set(leaf.claim, leaf)
-    this.resize(leaf.claim, amount)
-    return leaf.claim
+    leaf.demand = { item, tenant }
+    this.leaves.set(leaf.demand, leaf)
+    this.resize(leaf.demand, amount)
+    return leaf.demand
   }
 
-  resize(claim: Claim<T>, amount: number): void {
-    const leaf = this.leaves.get(claim)
+  resize(demand: Demand<T>, amount: number): void {
+    const leaf = this.leaves.get(demand)
     const change = amount - (leaf?.amount ?? 0)
     for (let at = leaf; at !== undefined; at = at.parent) at.amount += change
   }
 
   /** Returns false if it was deleted before. */
-  delete(claim: Claim<T>): boolean {
-    this.resize(claim, 0)
-    this.leaves.get(claim)?.remove()
-    return this.leaves.delete(claim)
+  delete(demand: Demand<T>): boolean {
+    this.resize(demand, 0)
+    this.leaves.get(demand)?.remove()
+    return this.leaves.delete(demand)
   }
 
   /** The sum of all tenants that begin with these names. */
@@ -119,22 +120,22 @@ export class Shares<T = undefined> {
     return share
   }
 
-  /** The oldest claim of the tenant whose turn it is. */
-  peek(isEligible?: (tenant: Tenant) => boolean): Claim<T> | undefined {
+  /** The oldest demand of the tenant whose turn it is. */
+  peek(isEligible?: (tenant: Tenant) => boolean): Demand<T> | undefined {
     return firstBelow(this.root, isEligible)
   }
 
-  /** Deletes a claim, and passes the turn on at each level. */
-  serve(claim = this.peek()): T | undefined {
-    if (claim === undefined) return undefined
-    assert(this.leaves.has(claim), 'a claim is served once')
-    for (let at = this.leaves.get(claim); at?.parent !== undefined; at = at.parent) at.parent.first = at.next
-    this.delete(claim)
-    return claim.item
+  /** Deletes a demand, and passes the turn on at each level. */
+  serve(demand = this.peek()): T | undefined {
+    if (demand === undefined) return undefined
+    assert(this.leaves.has(demand), 'a demand is served once')
+    for (let at = this.leaves.get(demand); at?.parent !== undefined; at = at.parent) at.parent.first = at.next
+    this.delete(demand)
+    return demand.item
   }
 
   /**
-   * What has to go so that this tenant gets one more: the newest claim of the largest holder, if
+   * What has to go so that this tenant gets one more: the newest demand of the largest holder, if
    * that has over twice what the tenant would have. So two tenants never preempt each other in
    * turn.
    */
@@ -145,17 +146,17 @@ export class Shares<T = undefined> {
       at = at?.named?.get(name)
       if (largest === undefined || largest.amount <= 2 * ((at?.amount ?? 0) + 1)) continue
       while (largest.named !== undefined) largest = largest.largest!
-      return largest.first!.previous.claim!.item
+      return largest.first!.previous.demand!.item
     }
     return undefined
   }
 }
 
-function firstBelow<T>({ first }: Branch<T>, isEligible?: (tenant: Tenant) => boolean): Claim<T> | undefined {
+function firstBelow<T>({ first }: Branch<T>, isEligible?: (tenant: Tenant) => boolean): Demand<T> | undefined {
   if (first === undefined) return undefined
-  if (first.claim !== undefined) return isEligible?.(first.claim.tenant) === false ? undefined : first.claim
+  if (first.demand !== undefined) return isEligible?.(first.demand.tenant) === false ? undefined : first.demand
   for (let child = first; ; child = child.next) {
-    const claim = firstBelow(child, isEligible)
-    if (claim !== undefined || child.next === first) return claim
+    const demand = firstBelow(child, isEligible)
+    if (demand !== undefined || child.next === first) return demand
   }
 }

@@ -127,7 +127,7 @@ export function layerOf<C extends CollectionDefinitions>(
             definitions,
             catalogs,
             space.failed,
-            space.claims,
+            space.reserved,
             !builds && !access.isPreview,
             space.totals,
           )

@@ -33,8 +33,8 @@ import { heldPauseMs, type PlannedWrite } from './write/change.ts'
 import type { Edit } from './write/edits.ts'
 import type { Intent } from './write/intent.ts'
 import type { WriteOrder } from './write/order.ts'
+import { ReservedValues } from './write/reserved-values.ts'
 import { UnbuiltUnique } from './write/unbuilt-unique.ts'
-import { UniqueClaims } from './write/unique-claims.ts'
 import type { WriteTarget } from './write/write.ts'
 
 const background = { idempotencyKey: undefined, timeoutMs: timeoutMsDefault, allowsForSize: true }
@@ -68,7 +68,7 @@ export class CollectionSpace {
   readonly isGuest: boolean
   /** Undefined for peers and previews. */
   private readonly host: HostCalls | undefined
-  readonly claims: UniqueClaims | undefined
+  readonly reserved: ReservedValues | undefined
   /** Undefined for guests and previews. */
   readonly totals: TotalsKeeper | undefined
   private readonly survey: Survey
@@ -133,7 +133,7 @@ export class CollectionSpace {
       error => onEvent({ type: 'error', error }),
       name !== '',
     )
-    this.claims = isMember ? new UniqueClaims(core, new UnbuiltUnique(core, this.builder)) : undefined
+    this.reserved = isMember ? new ReservedValues(core, new UnbuiltUnique(core, this.builder)) : undefined
   }
 
   /** What live results over a collection share. */
@@ -168,7 +168,7 @@ export class CollectionSpace {
     this.totals?.notice()
     const { newest } = this.catalogs
     this.survey.notice(newest)
-    this.claims?.notice(newest)
+    this.reserved?.notice(newest)
   }
 
   /** Called after each call: it may have seen a catalog without some of the declared indexes. */
@@ -275,7 +275,7 @@ export class CollectionSpace {
       host: host === undefined || inner.some(Boolean) ? undefined : { stepOf, intend },
       looksFirst: false,
       isGuest: this.isGuest,
-      claims: this.claims,
+      reserved: this.reserved,
       totals: this.totals,
       assertWaiting(total) {
         if (timeoutClock(core.clock).now() < untilMs) return

@@ -48,7 +48,7 @@ import { LookAhead, type WaitingEdit } from './write/look-ahead.ts'
 import { manyOf } from './write/many-edits.ts'
 import { ManyWrite } from './write/many-write.ts'
 import { WriteQueue } from './write/queue.ts'
-import type { UniqueClaims } from './write/unique-claims.ts'
+import type { ReservedValues } from './write/reserved-values.ts'
 import { upsertOf } from './write/upsert.ts'
 import { applyEdits, resultOf, type WriteTarget } from './write/write.ts'
 
@@ -66,12 +66,12 @@ export function documentsIn<C>(
   definitions: readonly Definition[],
   catalogs: CatalogMemory,
   onFailed: OnFailed,
-  claims?: UniqueClaims,
+  reserved?: ReservedValues,
   goesToHost = false,
   totals?: TotalsWriter,
 ): TransactionDocuments<C> {
   const ahead = new LookAhead(access, catalogs)
-  const target = targetOf(access, catalogs, ahead, claims, goesToHost, totals)
+  const target = targetOf(access, catalogs, ahead, reserved, goesToHost, totals)
   const queue = new WriteQueue<WaitingEdit>(async (waiting, following) => {
     const { definition, edit } = waiting
     const fetching = ahead.before(waiting, following)
@@ -388,7 +388,7 @@ function targetOf(
   access: TransactionAccess,
   catalogs: CatalogMemory,
   ahead: LookAhead,
-  claims: UniqueClaims | undefined,
+  reserved: ReservedValues | undefined,
   goesToHost: boolean,
   totals: TotalsWriter | undefined,
 ): WriteTarget {
@@ -432,7 +432,7 @@ function targetOf(
   }
   return {
     catalogs,
-    claims,
+    reserved,
     totals,
     assertWaiting: () => access.assertWritable(),
     hasWaited: () => access.assertWritable(),

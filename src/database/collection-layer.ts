@@ -44,6 +44,7 @@ export interface DraftedArgument {
   readonly input?: object
   readonly parsing?: object
   readonly creators?: readonly string[]
+  /** The stored name of a `Prediction` (D30). */
   readonly claim?: object
 }
 

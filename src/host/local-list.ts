@@ -6,7 +6,7 @@
  *   ['start', id]  name. The next start marks the room.
  *   ['copied']     see `row-copies.ts`
  *   ['backup']     where the rooms are saved, and with which key: see `aimAt`
- *   ['claim']      this host's last claim to the backup: see `backup/ownership.ts`
+ *   ['claim']      this host's last owner record: see `backup/ownership.ts`
  *   ['sent', id]   the last version of the room that this host has uploaded
  *   ['behind']     since when the backup lacks commits
  *   ['damaged', folder]  see `backup/damage.ts`

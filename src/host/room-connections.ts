@@ -22,11 +22,11 @@ export class RoomConnections {
     const shares = this.rooms.get(room) ?? new Shares<Preempt>()
     if (shares.total === room.limits.links) shares.preemptedBy(tenant)?.(preempted('links'))
     const unlink = room.link()
-    const claim = shares.add(tenant, preempt)
+    const demand = shares.add(tenant, preempt)
     this.rooms.set(room, shares)
     return () => {
       unlink()
-      if (shares.delete(claim) && shares.total === 0) this.rooms.delete(room)
+      if (shares.delete(demand) && shares.total === 0) this.rooms.delete(room)
     }
   }
 

@@ -321,7 +321,7 @@ export class TimerRunner {
     const { share = this.options.share } = timer
     const turns = this.options.turnsOf?.(share)
     this.agenda.take(timer)
-    const claim = share === undefined ? undefined : shares.add([kind, `${share}`], undefined)
+    const demand = share === undefined ? undefined : shares.add([kind, `${share}`], undefined)
     if (this.busy[kind]++ > 0) spare[kind]--
     const action = kind === 'actions' ? new ActionTry(this.host, timer, turns) : undefined
     const trying =
@@ -332,7 +332,7 @@ export class TimerRunner {
       .then(outcome => {
         this.running.delete(runningKeyOf(timer, kind))
         if (--this.busy[kind] > 0) spare[kind]++
-        if (claim !== undefined) shares.delete(claim)
+        if (demand !== undefined) shares.delete(demand)
         this.settle(timer, code, outcome)
         this.lookSoon()
       })

@@ -31,7 +31,7 @@ async function secondHostWrites(w: World): Promise<void> {
   await w.cluster.run(second.close())
 }
 
-function dropClaims({ bucket }: World): void {
+function dropOwnerRecords({ bucket }: World): void {
   for (const name of bucket.namesOf('owner')) bucket.objects.delete(name)
 }
 
@@ -42,7 +42,7 @@ async function closeAsReleased(w: World): Promise<void> {
   expect(w.machine.reports.pop()?.error).toMatchObject(refusal('VALIDATION', '--backup'))
   await w.cluster.run(Promise.all([w.host.registry.db.delete(epochKey), w.host.list.db.delete(['claim'])]))
   await w.close()
-  dropClaims(w)
+  dropOwnerRecords(w)
 }
 
 const oldDirectory = (before: (w: World) => Promise<unknown>) => async (w: World) => {
@@ -71,21 +71,21 @@ describe('a fence', () => {
       await secondHostWrites(w)
       await w.start(toLatest)
     },
-    async 'the upgrade of a former host, in a bucket without claims'(w) {
+    async 'the upgrade of a former host, in a bucket without records'(w) {
       await closeAsReleased(w)
       await secondHostWrites(w)
-      dropClaims(w)
+      dropOwnerRecords(w)
       await w.start()
     },
     'an old directory in which the room sleeps': oldDirectory(async () => {}),
     'an old directory in which the room is awake': oldDirectory(w => w.write(1)),
-    async 'an old directory whose next claim has failed'(w) {
+    async 'an old directory whose next record has failed'(w) {
       const putBack = w.machine.copyDirectories()
       const { objects } = w.bucket
       const before = new Map(objects)
       const requests = w.bucket.requests.length
       await w.use(db => db.put('by', 'newer'))
-      // The list passes, and the put of the claim fails.
+      // The list passes, and the put of the record fails.
       while (!w.bucket.requests.slice(requests).some(({ name }) => name === 'owner/')) await w.cluster.advance(1)
       w.bucket.state = 'down'
       await w.cluster.advance(200)
@@ -154,7 +154,7 @@ describe('a fence', () => {
     expect(await restored(w)).toBe('host 0')
   })
 
-  it('OWNER4: deletes no claim, however often rooms wake', async () => {
+  it('OWNER4: deletes no record, however often rooms wake', async () => {
     const w = await world()
     await w.write(40, 3000)
     expect(w.host.counters.wakes).toBeGreaterThanOrEqual(40)
@@ -162,7 +162,7 @@ describe('a fence', () => {
     expect(w.bucket.namesOf('owner')).toHaveLength(17)
   })
 
-  it('costs an idle host two lists and two gets a minute, and leaves two claims', async () => {
+  it('costs an idle host two lists and two gets a minute, and leaves two records', async () => {
     const w = await world()
     await w.write(4, 40_000)
     // The high-water marks follow the last upload.

@@ -49,10 +49,10 @@ describe('a bucket that was emptied', () => {
       await w.expectRestores(Math.floor(w.wall()))
     },
     async 'a restore that fails'(w, empty) {
-      // With the claims in place, only the replay can notice the loss.
-      const claims = [...w.bucket.objects].filter(([name]) => name.startsWith('owner'))
+      // With the owner records in place, only the replay can notice the loss.
+      const records = [...w.bucket.objects].filter(([name]) => name.startsWith('owner'))
       empty()
-      for (const [name, bytes] of claims) w.bucket.objects.set(name, bytes)
+      for (const [name, bytes] of records) w.bucket.objects.set(name, bytes)
       await expect(w.restore(Math.floor(w.wall()), 'copy')).rejects.toMatchObject({ code: 'ABSENT' })
     },
   }

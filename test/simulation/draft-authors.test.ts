@@ -411,15 +411,20 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(await (await open()).send()).toEqual(['VALIDATION', 'ok', 'ok'])
   })
 
-  story(kind, 'D30 an edit that is made before the first preview has a claim, too', first, async ({ open, stored }) => {
-    await stored.put({ id: 1 })
-    const { db, show, send } = await open()
-    db.mutate.file(['a'])
-    db.draft.notes.delete(2)
-    await show()
-    await stored.put({ id: 2 })
-    expect(await send()).toEqual(['ok', 'ABSENT'])
-  })
+  story(
+    kind,
+    'D30 an edit that is made before the first preview has a prediction, too',
+    first,
+    async ({ open, stored }) => {
+      await stored.put({ id: 1 })
+      const { db, show, send } = await open()
+      db.mutate.file(['a'])
+      db.draft.notes.delete(2)
+      await show()
+      await stored.put({ id: 2 })
+      expect(await send()).toEqual(['ok', 'ABSENT'])
+    },
+  )
 
   const bodiesOf = (notes: readonly AnyNote[]) => notes.map(({ body }) => body)
   for (const way of ['at once', 'after a reload', 'by another tab', 'after a lost answer'])

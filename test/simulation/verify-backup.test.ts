@@ -25,7 +25,7 @@ describe('verifyBackup', () => {
     await w.write(12)
     await w.use(db => db.delete(['n', 1500]))
     for (const name of ['a', 'b', 'c']) await w.cluster.run(w.host.rooms.create(name))
-    // The owner renews its claim once more after the last upload.
+    // The owner renews its owner record once more after the last upload.
     await w.cluster.advance(70_000)
     w.bucket.requests.length = 0
     const seen: VerifyProgress[] = []

@@ -143,7 +143,7 @@ export async function claimSlot(name: string, own: readonly number[], read?: Rea
   throw new HarmonyError('LOCKED', `all ${slotsMax} storage slots of "${name}" are in use; close some of its tabs`)
 }
 
-export interface MainClaim {
+export interface MainSlotOptions {
   /** That of the database which this tab knows. Default: any, or a new one. */
   readonly generation?: string | undefined
   /** Called once if another holder keeps the slot, and is not closing it. */
@@ -159,19 +159,19 @@ export interface MainClaim {
  * @returns Undefined if the database of `generation` was deleted, or `signal` has ended the wait.
  * @throws HarmonyError VALIDATION without Web Locks; STORAGE_LOST, QUOTA.
  */
-export async function claimMainSlot(name: string, claim: MainClaim): Promise<(Slot & Main) | undefined> {
+export async function claimMainSlot(name: string, options: MainSlotOptions): Promise<(Slot & Main) | undefined> {
   assertLocks()
   let main = await waitingFor('indexeddb', readMain(name))
-  if (claim.generation !== undefined && claim.generation !== main?.generation) return undefined
+  if (options.generation !== undefined && options.generation !== main?.generation) return undefined
   if (main === undefined) {
     const stores = await slotsWithStore(name)
-    main = { slot: bestSlot(stores, await entriesOf(name, stores, claim.read)), generation: randomName(), leaves: 0 }
+    main = { slot: bestSlot(stores, await entriesOf(name, stores, options.read)), generation: randomName(), leaves: 0 }
     await waitingFor('indexeddb', writeMain(name, main))
   }
-  const { onBlocked } = claim
+  const { onBlocked } = options
   let blocked = setTimeout(onBlocked, blockedAfterMs)
   try {
-    const slot = await askFor(name, main.slot, claim, answer => {
+    const slot = await askFor(name, main.slot, options, answer => {
       if (answer !== 'closing') return
       clearTimeout(blocked)
       blocked = setTimeout(onBlocked, handBackMsMax)
@@ -272,7 +272,7 @@ async function claimBriefly(name: string, index: number, isAdopted: boolean): Pr
 async function askFor(
   name: string,
   index: number,
-  { signal, locks }: Pick<MainClaim, 'signal' | 'locks'>,
+  { signal, locks }: Pick<MainSlotOptions, 'signal' | 'locks'>,
   onAnswer: (answer: 'closing' | 'taken') => void,
 ): Promise<Slot | undefined> {
   const channel = new BroadcastChannel(channelNameOf(name))

@@ -24,7 +24,7 @@ import { documentOf, orStored } from '../migrations/migrated-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { loadTextRules } from '../words/loaded.ts'
 import type { UniqueEntry } from '../write/change.ts'
-import { uniqueIndexesOf } from '../write/unique-claims.ts'
+import { uniqueIndexesOf } from '../write/reserved-values.ts'
 import { rewriteIn, type WriteTarget } from '../write/write.ts'
 import { type Background, pagesOf } from './background.ts'
 

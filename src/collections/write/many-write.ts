@@ -178,7 +178,8 @@ export class ManyWrite {
         else {
           const seen = { known: plan.known, stored, entries: plan, givesUp }
           const change = planChange(definition, seen, id, document, isInformed, target.totals)
-          const check = () => target.claims?.check(definition, { known: state.known, stored }, change, document, writer)
+          const check = () =>
+            target.reserved?.check(definition, { known: state.known, stored }, change, document, writer)
           planned = change
           if (results !== undefined) deferred.set(documents.length, check)
           const checking = results === undefined ? document && check() : undefined

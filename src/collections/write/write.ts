@@ -41,7 +41,7 @@ import {
 import { type Edit, rewriteOf } from './edits.ts'
 import { hasOperators, type IntentTarget, type Step, termsOf } from './intent.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
-import type { UniqueClaims } from './unique-claims.ts'
+import type { ReservedValues } from './reserved-values.ts'
 
 export interface WriteTarget extends RangeTarget {
   readonly catalogs: CatalogMemory
@@ -60,7 +60,7 @@ export interface WriteTarget extends RangeTarget {
   /** The write goes to a host, whose rules have to see the result of each edit. */
   readonly isGuest?: boolean
   /** Undefined for guests and previews: the host, or the real run, checks them. */
-  readonly claims: UniqueClaims | undefined
+  readonly reserved: ReservedValues | undefined
   readonly totals: TotalsWriter | undefined
   /** @throws If the write has no more time to wait for the total with this name. */
   assertWaiting(total: string): void
@@ -322,7 +322,7 @@ async function decided(target: WriteTarget, definition: Definition, batch: Batch
         const planned = planChange(definition, seen, id, document, target.looksFirst, target.totals)
         if (document === undefined) ranges = await assertNotReferred(target, definition, seen.known.catalog, id)
         else if (kind !== 'rewrite') {
-          const checking = target.claims?.check(definition, seen, planned, document, target)
+          const checking = target.reserved?.check(definition, seen, planned, document, target)
           if (checking !== undefined) await checking
         }
         const row = rowOf(planned)

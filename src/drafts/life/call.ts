@@ -18,9 +18,9 @@ import { asPassed, hasBase, parseBuiltIn } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
 import { type Author, decodeAuthor } from '../outbox/author.ts'
 import type { NewDraft, StoredDraft } from '../outbox/outbox.ts'
-import { type Claim, claimIn, type Inserted } from './claims.ts'
 import { KeptDefaults, type Revisions } from './kept-defaults.ts'
 import { isDecided } from './machine.ts'
+import { type Inserted, type Prediction, predictionIn } from './predictions.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 
 /**
@@ -102,7 +102,7 @@ export class Call extends Handle implements Draft, Life {
   isRunning = false
 
   private readonly likelyCreators: readonly string[]
-  private readonly likelyClaim: Claim | undefined
+  private readonly likelyPrediction: Prediction | undefined
   private readonly host: CallHost
   private leaves: ReadonlySet<unknown> | undefined
   private copy: Draft | undefined
@@ -124,7 +124,7 @@ export class Call extends Handle implements Draft, Life {
     const builtIn = !this.isOfApp && typeof argument === 'object' && (argument as DraftedArgument | null)
     this.args = builtIn ? asPassed(unpackOperators(builtIn)) : argument
     this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
-    this.likelyClaim = builtIn ? claimIn(builtIn) : undefined
+    this.likelyPrediction = builtIn ? predictionIn(builtIn) : undefined
     this.author = author && decodeAuthor(author)
     this.outdated = this.isOfApp && !isOwn ? host.outdatedBy?.(this) : undefined
     this.isSendable = host.isSendable?.(this) === true
@@ -165,9 +165,9 @@ export class Call extends Handle implements Draft, Life {
     return this.defaults.base.creators ?? this.likelyCreators
   }
 
-  get claim(): Claim | undefined {
-    const claim = this.likelyClaim ?? claimIn(this.defaults.base)
-    return claim && this.creators.includes(claim.creator) ? claim : undefined
+  get prediction(): Prediction | undefined {
+    const prediction = this.likelyPrediction ?? predictionIn(this.defaults.base)
+    return prediction && this.creators.includes(prediction.creator) ? prediction : undefined
   }
 
   get names(): ReadonlySet<unknown> {

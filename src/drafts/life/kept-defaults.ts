@@ -36,7 +36,7 @@ export interface KeptBase {
   readonly isOnStored?: boolean
   /** Confirms or corrects the creators in the argument. */
   readonly creators?: readonly string[]
-  /** On a creator that the argument lacks. */
+  /** The `Prediction` for a creator that the argument lacks. */
   readonly claim?: object | undefined
 }
 

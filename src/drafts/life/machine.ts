@@ -47,7 +47,7 @@
  *      the refusals of dependents first, so that no crash lets one run.
  * D25  The drafts made before the token of this opening are refused if it names another user.
  * D30  A built-in draft is refused if the commit of its creator has inserted another document in
- *      the place of the previewed one (`claims.ts`).
+ *      the place of the previewed one (`predictions.ts`).
  * D31  Without a host, the handle that has made a draft runs it, because it may have newer code or
  *      schemas. Any other one may if the draft has been next for some time: the author may be
  *      frozen.
@@ -63,8 +63,8 @@ import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef } from '../../database/collection-layer.ts'
 import { roomDigitsOf } from '../format/draft-id.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
-import { isDisplaced } from './claims.ts'
 import { Ordered, serialOf } from './ordered.ts'
+import { isDisplaced } from './predictions.ts'
 import type {
   Commit,
   Decision,
@@ -195,7 +195,7 @@ export const unknownCreators = (state: View, drafts: readonly StoredDraft[]): Se
 function doomOf(state: View, draft: Life): Refusal | undefined {
   if (draft.phase.type === 'refused') return draft.phase.outcome
   if (draft.creators.some(id => hasFailed(state, id))) return withoutCreator()
-  if (losesClaim(draft, id => outcomeOf(state, id))) return displaced()
+  if (isMispredicted(draft, id => outcomeOf(state, id))) return displaced()
   const [lost] = namedBy(draft, state.lostIds)
   return draft.veto?.refusal ?? (lost && withLostId(lost.id))
 }
@@ -205,9 +205,9 @@ function outcomeOf(state: View, id: string): Outcome | undefined {
   return phase?.type === 'committed' ? phase.outcome : past === 'failed' ? undefined : past
 }
 
-function losesClaim({ claim }: Life, outcomeOf: (id: string) => Outcome | undefined): boolean {
-  const outcome = claim && outcomeOf(claim.creator)
-  return outcome !== undefined && 'version' in outcome && isDisplaced(claim!, outcome.inserted)
+function isMispredicted({ prediction }: Life, outcomeOf: (id: string) => Outcome | undefined): boolean {
+  const outcome = prediction && outcomeOf(prediction.creator)
+  return outcome !== undefined && 'version' in outcome && isDisplaced(prediction!, outcome.inserted)
 }
 
 /** False if `dependentsOf` would find none. Most commits then need not wait for any read. */
@@ -244,7 +244,7 @@ export function dependentsOf(
     if (stored === undefined || stored.serial <= last) return []
     const creator = draft.creators.find(id => failed.has(id))
     const [named] = stored.serial > sent ? namedBy(draft, lostIds) : []
-    const own = losesClaim(draft, id => outcomes.get(id)) ? displaced() : named && withLostId(named)
+    const own = isMispredicted(draft, id => outcomes.get(id)) ? displaced() : named && withLostId(named)
     const outcome = creator === undefined ? own : (failed.get(creator) ?? withoutCreator())
     if (outcome === undefined) return []
     failed.set(draft.id, failed.get(creator))

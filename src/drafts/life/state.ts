@@ -3,8 +3,8 @@ import type { Watermark } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef, DraftCall } from '../../database/collection-layer.ts'
 import type { Author } from '../outbox/author.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
-import type { Claim, Inserted } from './claims.ts'
 import { Ordered } from './ordered.ts'
+import type { Inserted, Prediction } from './predictions.ts'
 
 export interface Commit {
   readonly version: string
@@ -79,7 +79,7 @@ export interface Life {
   readonly target: Target | undefined
   /** The ids of the drafts that may have created its document (`record/creators.ts`). */
   readonly creators: readonly string[]
-  readonly claim: Claim | undefined
+  readonly prediction: Prediction | undefined
   readonly author: Pick<Author, 'handle'> | undefined
   /** The values in its argument, and the name of its document. */
   readonly names: ReadonlySet<unknown>

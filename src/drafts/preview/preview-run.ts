@@ -4,8 +4,8 @@ import type { DocumentRef } from '../../database/collection-layer.ts'
 import type { AuthorCheck, Insert, TransactionDefaults } from '../../database/transaction/defaults.ts'
 import { Inheritance } from '../format/inheritance.ts'
 import type { Call } from '../life/call.ts'
-import { insertedOf, isDisplaced } from '../life/claims.ts'
 import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
+import { insertedOf, isDisplaced } from '../life/predictions.ts'
 import type { State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
 
@@ -58,8 +58,8 @@ export class PreviewRun {
   /** D24. Call it when the run has read the draft's document. `ABSENT` if that is another one. */
   failureOfCreator(): unknown {
     const { state } = this.host
-    const { creators, target, claim } = this.call
-    if (claim && isDisplaced(claim, state.drafts.get(claim.creator)?.inserted)) return displaced().cause
+    const { creators, target, prediction } = this.call
+    if (prediction && isDisplaced(prediction, state.drafts.get(prediction.creator)?.inserted)) return displaced().cause
     for (const id of creators) {
       const creator = state.drafts.get(id)
       if (hasFailed(state, id) || creator?.created === null)

@@ -19,10 +19,10 @@ import { partitionPoint } from '../../base/search.ts'
 import type { DraftedArgument } from '../../database/collection-layer.ts'
 import { comparable } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
-import { checksumOf, claimOf, isDisplaced } from '../life/claims.ts'
 import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
 import { isPutOrUpsert } from '../life/machine.ts'
 import { inSerialOrder } from '../life/ordered.ts'
+import { checksumOf, isDisplaced, predictionOf } from '../life/predictions.ts'
 import type { Machine, Origin, Target } from '../life/state.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import type { ShownCreator } from '../preview/preview.ts'
@@ -70,12 +70,12 @@ export class Creators {
     const target = this.documents.targetIn(mutator, argument)
     const creators = this.likely(target)
     if (creators.length === 0) return argument
-    const [claim] = creators.flatMap(creator => this.claimOn(creator, target!) ?? [])
-    return { ...argument, creators: creators.map(({ id }) => id), ...(claim && { claim }) }
+    const [prediction] = creators.flatMap(creator => this.predictionOn(creator, target!) ?? [])
+    return { ...argument, creators: creators.map(({ id }) => id), ...(prediction && { claim: prediction }) }
   }
 
-  /** The claim for an edit (D30). An id that a schema has drawn needs no claim (D23). */
-  private claimOn(creator: Call, target: Target) {
+  /** The prediction for an edit (D30). An id that a schema has drawn needs none (D23). */
+  private predictionOn(creator: Call, target: Target) {
     if (!creator.isOfApp || creator.defaults.some(value => value === target.id)) return undefined
     const all = [...this.life.state.ofApp]
     const checksum = checksumOf(target)
@@ -84,7 +84,7 @@ export class Creators {
       inserted?.includes(checksum) && created?.has(target.name) === false
     if (all.slice(all.indexOf(creator) + 1).some(replaces)) return undefined
     const shown = this.host.shownCreator(target.name)
-    return claimOf(creator.id, target, (shown?.call === creator ? shown : creator).inserted ?? [])
+    return predictionOf(creator.id, target, (shown?.call === creator ? shown : creator).inserted ?? [])
   }
 
   private likely(target: Target | undefined): Call[] {
@@ -123,8 +123,8 @@ export class Creators {
     const call = this.host.shownCreator(target.name)?.call
     if (call === undefined) return undefined
     if (call.phase.type === 'committed') {
-      const claim = this.claimOn(call, target)
-      return claim && isDisplaced(claim, call.phase.outcome.inserted) ? call : undefined
+      const prediction = this.predictionOn(call, target)
+      return prediction && isDisplaced(prediction, call.phase.outcome.inserted) ? call : undefined
     }
     // A put or an upsert may be the app's second attempt.
     if (call.isDecided && isPutOrUpsert(target) && call.code !== 'EXISTS') return undefined
@@ -192,8 +192,8 @@ export class Creators {
     const mayInsert = before.filter(one => one.isOfApp || one.target?.write === 'insert')
     const creator = this.mutatorOf(target, mayInsert)
     if (creator === undefined || call.creators.includes(creator.id)) return
-    const claim = this.claimOn(creator, target)
-    call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator.id], claim }
+    const prediction = this.predictionOn(creator, target)
+    call.defaults.base = { ...call.defaults.base, creators: [...call.creators, creator.id], claim: prediction }
   }
 
   private mutatorOf({ name }: Target, among: readonly Call[]): Call | undefined {
@@ -233,8 +233,8 @@ export class Creators {
       const isForOthers = call.isOwn && creators.length > 0 && host.outbox.openings !== undefined
       if ((creators.length === likely.length && !isForOthers) || call.isDecided) return undefined
       const creator = likely.length === 0 ? byId.get(creators[0]!) : undefined
-      const claim = bases?.get(call.id)?.claim ?? (creator && this.claimOn(creator, target))
-      call.defaults.base = { ...call.defaults.base, creators, claim }
+      const prediction = bases?.get(call.id)?.claim ?? (creator && this.predictionOn(creator, target))
+      call.defaults.base = { ...call.defaults.base, creators, claim: prediction }
       const stored = host.saveDefaults(call)
       // A preview may have hidden the draft because of its likely creator.
       if (creators.length === 0) call.defaults.outdate()

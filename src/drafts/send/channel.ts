@@ -20,8 +20,9 @@ export interface DraftRecord {
    * known. Undefined: that page runs release 0.5, and cannot read `Commit.inserted`.
    */
   readonly fields?: Uint8Array | boolean | undefined
-  /** The serial of the undecided draft that its claim names. */
+  /** The serial of the undecided draft that its prediction names. */
   readonly creator?: number | undefined
+  /** Its `Prediction`, under the same name as in a stored draft. */
   readonly claim?: unknown
 }
 

@@ -23,7 +23,7 @@ import { afterDrafts, decodeGaps, gapsSuffix, type Watermark } from '../../core-
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { systemRows } from '../../raft-group/system-rows.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
-import type { Inserted } from '../life/claims.ts'
+import type { Inserted } from '../life/predictions.ts'
 
 const prefix = systemRows.draftWatermarks.from
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }

@@ -24,7 +24,7 @@ import { expectBuiltIn } from '../format/built-in.ts'
 import { Inheritance } from '../format/inheritance.ts'
 import { refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
-import { type Inserted, insertedOf, isDisplaced } from '../life/claims.ts'
+import { type Inserted, insertedOf, isDisplaced } from '../life/predictions.ts'
 import type { Outcome } from '../life/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
@@ -181,13 +181,13 @@ export class PeerChannel implements DraftChannel {
       assertOwnRoom(delivery, status)
       const { draft } = delivery
       const call = this.callOf(draft)
-      const { claim, inContext } = call
+      const { prediction, inContext } = call
       const isForeign = isOfOtherData(call, status)
       const isOnDropped = isForeign && isOfDropped(call, status)
       if (isOnDropped) assertNotDropped(call)
-      const creator = claim && this.options.life.state.drafts.get(claim.creator)?.stored
+      const creator = prediction && this.options.life.state.drafts.get(prediction.creator)?.stored
       // D30: the outcomes of the drafts so far refuse it.
-      if (creator && isDisplaced(claim, attempt.inserted.get(creator.serial))) break
+      if (creator && isDisplaced(prediction, attempt.inserted.get(creator.serial))) break
       await inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
       if (isForeign) await assertNoVerdict(tx, status, checked)
       if (isOnDropped) await this.options.life.sights.assertSendable(tx, call)

@@ -266,13 +266,13 @@ export class Sender {
   private recordOf({ id, mutator }: StoredDraft): DraftRecord {
     const { life, mutators } = this.options
     const call = life.state.drafts.get(id)
-    const creator = call?.claim && life.state.drafts.get(call.claim.creator)
+    const creator = call?.prediction && life.state.drafts.get(call.prediction.creator)
     return {
       hasMutator: mutators.has(mutator),
       writes: call?.isOfApp ? call.defaults.writes : [],
       fields: call?.author?.fields !== undefined && (life.otherFieldsOf(call) ?? true),
       creator: creator?.isDecided === false ? creator.stored?.serial : undefined,
-      claim: call?.claim,
+      claim: call?.prediction,
     }
   }
 

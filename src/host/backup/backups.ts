@@ -163,7 +163,7 @@ export class Backups {
     const shared = { address: addressOf(settings.bucket), key: this.objectStore.key, keepMs: settings.keepMs }
     this.inCell = new CellSettings(shared, {
       clock: this.clock,
-      claimants: () => this.ownership.claimants,
+      directories: () => this.ownership.directories,
       onChange: () => {
         for (const uploader of [this.ofRegistry, ...this.uploaders.values()]) uploader?.look()
       },
@@ -531,7 +531,7 @@ export class Backups {
   /** SAVE8. Marks all rooms if the bucket has lost uploads of this one. */
   private async checkEnd({ id, name }: Listed): Promise<void> {
     await this.ownership.check()
-    // The claims do not cover the uploads since the last one.
+    // The owner records do not cover the uploads since the last one.
     const highWater = await this.highWaterMarks.of(id)
     if (highWater === undefined || this.host.list.isUnchecked(id)) return
     const found = await survey(this.objectStore.bucket, roomFolder(id))

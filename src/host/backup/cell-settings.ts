@@ -22,16 +22,16 @@ export type ToldSettings = SharedSettings | 'none' | 'unknown'
 
 interface CellSettingsHost {
   readonly clock: Clock
-  /** How many directories have a claim in the bucket. Undefined: that is not known. */
-  claimants(): number | undefined
+  /** How many directories have an owner record in the bucket. Undefined: that is not known. */
+  directories(): number | undefined
   onChange(): void
   report(error: unknown): void
 }
 
 const lookEveryMs = 5000
 const reportEveryMs = 60_000
-/** A change of the key is routine, and claims take two polls to show. */
-const quietMs = { key: 20_000, claims: 120_000 } as const
+/** A change of the key is routine, and owner records take two polls to show. */
+const quietMs = { key: 20_000, owners: 120_000 } as const
 
 export class CellSettings {
   readonly own: SharedSettings
@@ -98,7 +98,7 @@ export class CellSettings {
       if (told.key !== key)
         yield [`${other} has another first host key, so a restore needs both. Put the same one first`, quietMs.key]
     }
-    if (!this.uploadsAll && (this.host.claimants() ?? Number.POSITIVE_INFINITY) <= this.linked.size)
-      yield [`not all of them write to ${address}. Check that all reach the same storage by that name`, quietMs.claims]
+    if (!this.uploadsAll && (this.host.directories() ?? Number.POSITIVE_INFINITY) <= this.linked.size)
+      yield [`not all of them write to ${address}. Check that all reach the same storage by that name`, quietMs.owners]
   }
 }

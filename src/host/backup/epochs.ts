@@ -1,5 +1,5 @@
 /**
- * The epochs of a backup, and the claims by which the bucket knows of them. A claim is an
+ * The epochs of a backup, and the *owner records* by which the bucket knows of them. A record is an
  * object with a name that is never used again. So the bucket needs no conditional writes.
  *
  *   owner/<epoch>-<epoch id>-<host id>-<sequence>-<nonce>[-<time of the takeover>]
@@ -7,10 +7,10 @@
  * `epoch`, `sequence` and the time are decimal. The other parts are 16 random hexadecimal digits.
  * The content is the name of the last changes of the registry that the host has uploaded, or empty.
  *
- * In a bucket with versions, each deleted claim leaves a marker that all lists have to pass. So
- * most claims are renewals, which overwrite a few objects in turn:
+ * In a bucket with versions, each deleted record leaves a marker that all lists have to pass. So
+ * most records are renewals, which overwrite a few objects in turn:
  *
- *   owner-renewals/<host id>-<sequence modulo 16>    the claim's name, a space, and its content
+ *   owner-renewals/<host id>-<sequence modulo 16>    the record's name, a space, and its content
  */
 import { hexEncode } from '../../base/hex.ts'
 import { randomBytes } from '../../base/random.ts'
@@ -35,7 +35,7 @@ export interface Epoch {
   readonly fenced?: { readonly address: string; readonly reason: string }
 }
 
-export interface Claim {
+export interface OwnerRecord {
   readonly epoch: number
   readonly epochId: string
   /** Names a directory, and all copies of it. */
@@ -46,7 +46,7 @@ export interface Claim {
   readonly takenOverMs?: number
 }
 
-const claimsFolder = 'owner/'
+const recordsFolder = 'owner/'
 const form = /^owner\/(\d{1,5})-([0-9a-f]{16})-([0-9a-f]{16})-(\d{1,15})-([0-9a-f]{16})(?:-(\d{1,15}))?$/
 const listsAtOnce = 16
 const renewalsFolder = 'owner-renewals/'
@@ -55,13 +55,13 @@ const renewalNames = 16
 
 export const newId = (random: Random): string => hexEncode(randomBytes(random, 8))
 
-export const nameOfClaim = ({ epoch, epochId, hostId, sequence, nonce, takenOverMs }: Claim): string =>
-  `${claimsFolder}${epoch}-${epochId}-${hostId}-${sequence}-${nonce}${takenOverMs === undefined ? '' : `-${takenOverMs}`}`
+export const nameOfRecord = ({ epoch, epochId, hostId, sequence, nonce, takenOverMs }: OwnerRecord): string =>
+  `${recordsFolder}${epoch}-${epochId}-${hostId}-${sequence}-${nonce}${takenOverMs === undefined ? '' : `-${takenOverMs}`}`
 
 export const nameOfRenewal = (hostId: string, sequence: number): string =>
   `${renewalsFolder}${hostId}-${sequence % renewalNames}`
 
-function parseClaim(name: string): Claim | undefined {
+function parseRecord(name: string): OwnerRecord | undefined {
   const [found, epoch, epochId = '', hostId = '', sequence, nonce = '', time] = form.exec(name) ?? []
   if (found === undefined) return undefined
   const takeover = time !== undefined && { takenOverMs: Number(time) }
@@ -78,25 +78,25 @@ export async function renewalsAt(
   bucket: Bucket,
   hostId: string,
   sequences: readonly number[],
-): Promise<(Claim & { readonly content: string })[]> {
+): Promise<(OwnerRecord & { readonly content: string })[]> {
   const texts = await Promise.all(sequences.map(sequence => textOf(bucket, nameOfRenewal(hostId, sequence))))
   return texts.flatMap(text => {
     const [name = '', content = ''] = text.split(' ')
-    const claim = parseClaim(name)
-    return claim === undefined ? [] : { ...claim, content }
+    const record = parseRecord(name)
+    return record === undefined ? [] : { ...record, content }
   })
 }
 
 /** The lowest sequence number first. Other names are left out. */
-export async function claimsIn(bucket: Bucket): Promise<Claim[]> {
-  const claims: Claim[] = []
+export async function ownerRecordsIn(bucket: Bucket): Promise<OwnerRecord[]> {
+  const records: OwnerRecord[] = []
   let next: string | undefined
   do {
-    const page = await bucket.list(claimsFolder, next, 1000)
-    claims.push(...page.objects.flatMap(({ name }) => parseClaim(name) ?? []))
+    const page = await bucket.list(recordsFolder, next, 1000)
+    records.push(...page.objects.flatMap(({ name }) => parseRecord(name) ?? []))
     next = page.next
   } while (next !== undefined)
-  return claims.sort((a, b) => a.sequence - b.sequence)
+  return records.sort((a, b) => a.sequence - b.sequence)
 }
 
 /** SAVE12 */
@@ -106,10 +106,10 @@ export async function highWaterOfRegistry(bucket: Bucket): Promise<HighWaterMark
     const saved = parseName(registryFolder, content)
     if (saved !== undefined && isBefore(highest, endOf(saved))) highest = endOf(saved)
   }
-  const claims = await claimsIn(bucket)
-  await forEachOf(claims, listsAtOnce, async claim => consider(await textOf(bucket, nameOfClaim(claim))))
-  const lastClaims = new Map(claims.map(claim => [claim.epochId + claim.hostId, claim]))
-  await forEachOf(lastClaims.values(), 3, async ({ epochId, hostId, sequence }) => {
+  const records = await ownerRecordsIn(bucket)
+  await forEachOf(records, listsAtOnce, async record => consider(await textOf(bucket, nameOfRecord(record))))
+  const lastRecords = new Map(records.map(record => [record.epochId + record.hostId, record]))
+  await forEachOf(lastRecords.values(), 3, async ({ epochId, hostId, sequence }) => {
     for (const renewal of await renewalsAt(bucket, hostId, [...Array(renewalNames).keys()]))
       if (renewal.epochId === epochId && renewal.sequence > sequence) consider(renewal.content)
   })
@@ -125,7 +125,7 @@ export async function nextEpoch(
   const former = await registry.db.get<Epoch>(epochKey)
   let highest = former?.number ?? 0
   let savedMs = 0
-  // A room may be ahead of all claims, because release 0.3 counts its generations without them.
+  // A room may be ahead of all records, because release 0.3 counts its generations without them.
   const consider = async (folder: string): Promise<void> => {
     const { value: newest } = await newestFirst(bucket, folder).next()
     highest = Math.max(highest, newest?.generation.number ?? 0)
@@ -134,7 +134,7 @@ export async function nextEpoch(
   await consider(registryFolder)
   await forEachOf(registry.rows(), listsAtOnce, ({ id }) => consider(roomFolder(id)))
   const ended = new Set(former === undefined ? [] : [...former.supersedes, former.id])
-  for (const { epoch, epochId } of await claimsIn(bucket)) {
+  for (const { epoch, epochId } of await ownerRecordsIn(bucket)) {
     highest = Math.max(highest, epoch)
     ended.add(epochId)
   }

@@ -2,7 +2,7 @@
  * Records how far each room was uploaded, because a chain without its newest objects looks whole.
  *
  * SAVE12  A chain that ends before its high-water mark has a gap. The registry has the marks of the
- *       rooms, and the claims have that of the registry. A mark follows its upload.
+ *       rooms, and the owner records have that of the registry. A mark follows its upload.
  */
 import type { Op } from '../../api/types.ts'
 import type { Cancel } from '../../platform.ts'

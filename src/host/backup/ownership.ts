@@ -1,15 +1,16 @@
 /**
  * Decides whether this host may write to the bucket. `epochs.ts` has the formats.
  *
- * OWNER1  A host is fenced if the bucket has a claim of an epoch that its own has not superseded,
- *       or a claim or a commit that its directory lacks. A fenced host puts and deletes nothing.
- *       Only a new epoch ends that: a whole restore begins one, and so does the operator.
- * OWNER2  Each write follows a list of the claims that is at most a second old. An epoch writes to
+ * OWNER1  A host is fenced if the bucket has an owner record of an epoch that its own has not
+ *       superseded, or a record or a commit that its directory lacks. A fenced host puts and
+ *       deletes nothing. Only a new epoch ends that: a whole restore begins one, and so does the
+ *       operator.
+ * OWNER2  Each write follows a list of the records that is at most a second old. An epoch writes to
  *       generations of its own, so a late upload of the former owner changes no restore.
- * OWNER3  A host makes a new claim between marking a room and uploading it. So an older copy of its
- *       directory has that room marked, or lacks a claim of the bucket. Likewise, an older copy of
- *       the bucket lacks a claim of the directory.
- * OWNER4  A claim is a renewal only if this process has seen the one before it acknowledged. So if
+ * OWNER3  A host makes a new record between marking a room and uploading it. So an older copy of
+ *       its directory has that room marked, or lacks a record of the bucket. Likewise, an older
+ *       copy of the bucket lacks a record of the directory.
+ * OWNER4  A record is a renewal only if this process has seen the one before it acknowledged. So if
  *       the bucket is ahead of a directory, the list shows that, or the very next renewal does.
  */
 import { HarmonyError } from '../../base/errors.ts'
@@ -19,7 +20,16 @@ import { hostClosed } from '../hibernation.ts'
 import type { BackupHost } from './backup-host.ts'
 import { addressOf, type Bucket } from './bucket.ts'
 import { CommitLog } from './commit-log.ts'
-import { type Claim, claimsIn, type Epoch, nameOfClaim, nameOfRenewal, newId, nextEpoch, renewalsAt } from './epochs.ts'
+import {
+  type Epoch,
+  nameOfRecord,
+  nameOfRenewal,
+  newId,
+  nextEpoch,
+  type OwnerRecord,
+  ownerRecordsIn,
+  renewalsAt,
+} from './epochs.ts'
 import { newestFirst, parseName, registryFolder } from './names.ts'
 import { epochKey } from './registry-rows.ts'
 import { Places } from './waits.ts'
@@ -28,15 +38,15 @@ const leaseMs = 1000
 /** A fenced host asks only its registry, in which another host may begin the next epoch. */
 const pollMs = { owner: 30_000, unconfirmed: 8000, fenced: 2000 } as const
 const deletesMax = 2
-const claimedKey = ['claim']
+const localKey = ['claim']
 
 export const superseded = 'another host has taken it over'
 
 /** A row of the local list. */
-interface Claimed {
-  /** Written here before it is sent. */
-  readonly claim: Claim
-  /** The claims that a bucket has acknowledged since all rooms were last marked. */
+interface LocalRow {
+  /** The last record, under its stored name. Written here before it is sent. */
+  readonly claim: OwnerRecord
+  /** The records that a bucket has acknowledged since all rooms were last marked. */
   readonly stored:
     | {
         readonly address: string
@@ -53,7 +63,7 @@ interface Claimed {
 /** `sinceMs` is by the wall clock, and `listedMs` by `Clock.now`. */
 type State =
   | { readonly is: 'unconfirmed'; readonly sinceMs: number }
-  | { readonly is: 'owner'; readonly listedMs: number; readonly claimants: number }
+  | { readonly is: 'owner'; readonly listedMs: number; readonly directories: number }
   | { readonly is: 'fenced'; readonly sinceMs: number; readonly epochId: string; readonly reason: string }
 
 /** One comparison with the bucket, for all callers that wait for it. */
@@ -83,8 +93,8 @@ export class Ownership {
   private readonly turns = new Places(1)
   private state: State
   private queued: Round | undefined
-  private uploadsSinceClaim = 0
-  /** OWNER4: the sequence number of the claim that a renewal may follow. */
+  private uploadsSinceRecord = 0
+  /** OWNER4: the sequence number of the record that a renewal may follow. */
   private renewable: number | undefined
   /** SAVE12: the name of the last ones that this process has uploaded. */
   private registryChanges: string | undefined
@@ -104,7 +114,7 @@ export class Ownership {
       put: async (name, bytes) => {
         await this.leased()
         await bucket.put(name, bytes)
-        this.uploadsSinceClaim++
+        this.uploadsSinceRecord++
         if (parseName(registryFolder, name)?.kind === 'changes') this.registryChanges = name
       },
     }
@@ -114,10 +124,10 @@ export class Ownership {
     return this.state.is === 'fenced'
   }
 
-  /** How many directories had a claim of this epoch in the last list, if that is recent. */
-  get claimants(): number | undefined {
+  /** How many directories had a record of this epoch in the last list, if that is recent. */
+  get directories(): number | undefined {
     const { state } = this
-    return state.is === 'owner' && this.clock.now() - state.listedMs < 2 * pollMs.owner ? state.claimants : undefined
+    return state.is === 'owner' && this.clock.now() - state.listedMs < 2 * pollMs.owner ? state.directories : undefined
   }
 
   /** Since when this host cannot tell that the backup has its state. */
@@ -136,7 +146,7 @@ export class Ownership {
     if (this.state.is !== 'owner') await this.check()
   }
 
-  /** Compares the claims now. @throws LOCKED if this host is fenced; the bucket's errors. */
+  /** Compares the records now. @throws LOCKED if this host is fenced; the bucket's errors. */
   check(): Promise<void> {
     return this.nextRound().done
   }
@@ -150,7 +160,7 @@ export class Ownership {
 
   /** Lets the next start notice a copy of the bucket that lacks the last uploads. */
   async flush(): Promise<void> {
-    if (this.uploadsSinceClaim === 0 && this.renewable === undefined) return
+    if (this.uploadsSinceRecord === 0 && this.renewable === undefined) return
     await this.turns.run(() => {
       // Release 0.4 may start next, and reads no renewals.
       this.renewable = undefined
@@ -167,7 +177,7 @@ export class Ownership {
     })
   }
 
-  /** Resolves when the bucket has the claim, and all rooms are marked. */
+  /** Resolves when the bucket has the record, and all rooms are marked. */
   async takeOver(): Promise<void> {
     const { registry } = this.host
     const epoch = await nextEpoch(this.host, this.bucket, 'takeover')
@@ -222,56 +232,56 @@ export class Ownership {
     }
     if (state.is === 'fenced' && state.epochId === epoch.id) return refuseUnlessEnded(state.reason)
     if (epoch.fenced?.address === address) return refuseUnlessEnded(epoch.fenced.reason)
-    const { claim, stored } = (await this.host.list.db.get<Claimed>(claimedKey)) ?? {}
+    const { claim: record, stored } = (await this.host.list.db.get<LocalRow>(localKey)) ?? {}
     const listedMs = this.clock.now()
     const sequences = stored?.renewed === undefined ? [] : [stored.renewed]
-    const isIdle = state.is === 'owner' && !renews && this.uploadsSinceClaim === 0
-    const [claims, renewals] = await Promise.all([
-      claimsIn(bucket),
-      claim === undefined
+    const isIdle = state.is === 'owner' && !renews && this.uploadsSinceRecord === 0
+    const [records, renewals] = await Promise.all([
+      ownerRecordsIn(bucket),
+      record === undefined
         ? []
-        : renewalsAt(bucket, claim.hostId, isIdle ? sequences : [...sequences, claim.sequence + 1]),
+        : renewalsAt(bucket, record.hostId, isIdle ? sequences : [...sequences, record.sequence + 1]),
     ])
-    if (hasRival(epoch, claims)) return refuseUnlessEnded(superseded)
-    if (claims.length === 0 && (await this.isForeign(epoch))) return refuseUnlessEnded(superseded)
-    const isOwn = ({ epochId, hostId }: Claim): boolean => epochId === epoch.id && hostId === claim?.hostId
-    const listed = claims.filter(isOwn)
+    if (hasRival(epoch, records)) return refuseUnlessEnded(superseded)
+    if (records.length === 0 && (await this.isForeign(epoch))) return refuseUnlessEnded(superseded)
+    const isOwn = ({ epochId, hostId }: OwnerRecord): boolean => epochId === epoch.id && hostId === record?.hostId
+    const listed = records.filter(isOwn)
     const own = [...listed, ...renewals.filter(isOwn)]
-    if (own.some(({ sequence, nonce }) => sequence >= claim!.sequence && nonce !== claim!.nonce))
+    if (own.some(({ sequence, nonce }) => sequence >= record!.sequence && nonce !== record!.nonce))
       return refuseUnlessEnded('it is ahead of the directory of this host, which is an older copy')
 
     this.epoch = epoch.number
-    const isNewEpoch = claim === undefined ? state.is === 'fenced' : claim.epochId !== epoch.id
+    const isNewEpoch = record === undefined ? state.is === 'fenced' : record.epochId !== epoch.id
     const expected = !isNewEpoch && stored?.address === address ? stored : undefined
     const others = listed.filter(({ sequence }) => sequence !== expected?.first)
     const hasLast =
       expected !== undefined && own.some(({ sequence }) => sequence >= (expected.renewed ?? expected.last))
-    // The first claim stays. It reveals a bucket that was exchanged between a list and a claim.
+    // The first record stays. It reveals a bucket that was exchanged between a list and a record.
     if (hasLast && others.length < listed.length) {
       if (renews) {
-        const last = await this.putClaim(epoch, claim, expected)
+        const last = await this.putRecord(epoch, record, expected)
         const replaced = others.filter(({ sequence }) => sequence < last)
-        for (const old of replaced.slice(-deletesMax)) bucket.delete(nameOfClaim(old)).catch(() => {})
+        for (const old of replaced.slice(-deletesMax)) bucket.delete(nameOfRecord(old)).catch(() => {})
       }
     } else {
       this.state = { is: 'unconfirmed', sinceMs: this.inDoubtSinceMs ?? this.clock.wall() }
       if (isNewEpoch) await events.onEpoch()
       else if (expected !== undefined) await events.onLost()
-      await this.putClaim(epoch, claim, undefined)
-      // Of two cells that claim at once, at least one sees the other here.
-      if (hasRival(epoch, await claimsIn(bucket))) return refuseUnlessEnded(superseded)
+      await this.putRecord(epoch, record, undefined)
+      // Of two cells that begin at once, at least one sees the other here.
+      if (hasRival(epoch, await ownerRecordsIn(bucket))) return refuseUnlessEnded(superseded)
     }
-    const claimants = new Set(claims.filter(({ epochId }) => epochId === epoch.id).map(({ hostId }) => hostId)).size
-    this.state = { is: 'owner', listedMs, claimants }
+    const directories = new Set(records.filter(({ epochId }) => epochId === epoch.id).map(({ hostId }) => hostId)).size
+    this.state = { is: 'owner', listedMs, directories }
   }
 
-  /** Returns the sequence number of the last claim that a list shows. */
-  private async putClaim(epoch: Epoch, former: Claim | undefined, stored: Claimed['stored']): Promise<number> {
+  /** Returns the sequence number of the last record that a list shows. */
+  private async putRecord(epoch: Epoch, former: OwnerRecord | undefined, stored: LocalRow['stored']): Promise<number> {
     const { list, platform } = this.host
     const sequence = (former?.sequence ?? 0) + 1
     const hostId = former?.hostId ?? newId(platform.random)
     const takeover = epoch.takenOverMs !== undefined && { takenOverMs: epoch.takenOverMs }
-    const claim = {
+    const record = {
       epoch: epoch.number,
       epochId: epoch.id,
       hostId,
@@ -281,23 +291,23 @@ export class Ownership {
     }
     if (stored === undefined) this.registryChanges = undefined
     const content = this.registryChanges ?? stored?.content ?? ''
-    const uploads = this.uploadsSinceClaim
-    await list.db.put(claimedKey, { claim, stored } satisfies Claimed)
+    const uploads = this.uploadsSinceRecord
+    await list.db.put(localKey, { claim: record, stored } satisfies LocalRow)
     this.assertRuns()
     const isRenewal = stored !== undefined && this.renewable === sequence - 1
     if (isRenewal)
-      await this.bucket.put(nameOfRenewal(hostId, sequence), encodeText(`${nameOfClaim(claim)} ${content}`))
-    else await this.bucket.put(nameOfClaim(claim), encodeText(content))
+      await this.bucket.put(nameOfRenewal(hostId, sequence), encodeText(`${nameOfRecord(record)} ${content}`))
+    else await this.bucket.put(nameOfRecord(record), encodeText(content))
     const acknowledged = isRenewal
       ? { ...stored, renewed: sequence, content }
       : { address: addressOf(this.bucket), first: stored?.first ?? sequence, last: sequence, content }
-    await list.db.put(claimedKey, { claim, stored: acknowledged } satisfies Claimed)
-    this.uploadsSinceClaim -= uploads
+    await list.db.put(localKey, { claim: record, stored: acknowledged } satisfies LocalRow)
+    this.uploadsSinceRecord -= uploads
     this.renewable = sequence
     return acknowledged.last
   }
 
-  /** A backup of release 0.3 has no claims. Its owner is the cell that has saved the registry. */
+  /** A backup of release 0.3 has no records. Its owner is the cell that has saved the registry. */
   private async isForeign(epoch: Epoch): Promise<boolean> {
     const { value: newest } = await newestFirst(this.bucket, registryFolder).next()
     if (newest === undefined || newest.generation.number < epoch.number) return false
@@ -338,7 +348,7 @@ export class Ownership {
     const atMs = this.clock.now() + ms
     if (this.poll === 'stopped' || (this.poll !== undefined && this.poll.atMs <= atMs)) return
     this.poll?.cancel()
-    const run = () => (mayRenew && this.uploadsSinceClaim > 0 ? this.renew() : this.check())
+    const run = () => (mayRenew && this.uploadsSinceRecord > 0 ? this.renew() : this.check())
     this.poll = { atMs, cancel: this.clock.after(ms, () => void run().catch(this.events.onError)) }
   }
 
@@ -347,5 +357,5 @@ export class Ownership {
   }
 }
 
-const hasRival = ({ id, supersedes }: Epoch, claims: readonly Claim[]): boolean =>
-  claims.some(({ epochId }) => epochId !== id && !supersedes.includes(epochId))
+const hasRival = ({ id, supersedes }: Epoch, records: readonly OwnerRecord[]): boolean =>
+  records.some(({ epochId }) => epochId !== id && !supersedes.includes(epochId))

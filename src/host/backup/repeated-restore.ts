@@ -8,7 +8,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { BackupHost } from './backup-host.ts'
 import type { Bucket } from './bucket.ts'
 import { shownTime } from './commit-times.ts'
-import { claimsIn } from './epochs.ts'
+import { ownerRecordsIn } from './epochs.ts'
 import { newestFirst, roomFolder } from './names.ts'
 import type { SavedRegistry } from './registry-rows.ts'
 import { forEachOf } from './waits.ts'
@@ -25,8 +25,10 @@ export async function checkRepetition(
   if (!newest.restoredMoments.includes(atMs)) return
   const repeated = `the backup in ${bucket.place} was restored to ${shownTime(atMs)} before`
   const remedy = 'For the latest moment, restore without --at (restore.at)'
-  // That restore has counted as a takeover. Release 0.3 left no claim of it.
-  const epochs = (await claimsIn(bucket)).filter(({ takenOverMs = 0 }) => takenOverMs >= atMs).map(({ epoch }) => epoch)
+  // That restore has counted as a takeover. Release 0.3 left no owner record of it.
+  const epochs = (await ownerRecordsIn(bucket))
+    .filter(({ takenOverMs = 0 }) => takenOverMs >= atMs)
+    .map(({ epoch }) => epoch)
   const firstEpoch = epochs.length === 0 ? 1 : Math.min(...epochs)
   await forEachOf(newest.rooms, listsAtOnce, async ({ id, name }) => {
     for await (const { generation, kind, timeMs } of newestFirst(bucket, roomFolder(id))) {

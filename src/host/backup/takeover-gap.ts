@@ -7,7 +7,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import type { Bucket } from './bucket.ts'
 import { shownTime } from './commit-times.ts'
-import { claimsIn } from './epochs.ts'
+import { ownerRecordsIn } from './epochs.ts'
 import { newestFirst, registryFolder } from './names.ts'
 import { forEachOf } from './waits.ts'
 
@@ -22,7 +22,7 @@ export interface Takeover {
 /** The last one before the moment. */
 export async function takeoverBefore(bucket: Bucket, atMs: number): Promise<Takeover | undefined> {
   let last: Takeover | undefined
-  for (const { epoch, takenOverMs = never } of await claimsIn(bucket))
+  for (const { epoch, takenOverMs = never } of await ownerRecordsIn(bucket))
     if (takenOverMs < atMs && epoch > (last?.epoch ?? 0)) last = { epoch, takenOverMs }
   return last
 }

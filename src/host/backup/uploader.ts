@@ -81,8 +81,8 @@ interface Chain extends Weight {
   last: Timestamp
   /** The latest time in the last changes. */
   timeMs: number
-  /** OWNER3: objects are added only after a claim that follows the survey. */
-  phase: 'surveyed' | 'claimed'
+  /** OWNER3: objects are added only after an owner record that follows the survey. */
+  phase: 'surveyed' | 'announced'
 }
 
 /**
@@ -140,7 +140,7 @@ export class Uploader {
 
   /** The last version that the bucket has. Undefined: this uploader has sent nothing. */
   get sentThrough(): Timestamp | undefined {
-    return typeof this.known === 'object' && this.known.phase === 'claimed' ? this.known.last : undefined
+    return typeof this.known === 'object' && this.known.phase === 'announced' ? this.known.last : undefined
   }
 
   /** Whether this host does the uploads. After `stop`: whether it did then. */
@@ -286,7 +286,7 @@ export class Uploader {
       generation !== undefined &&
       (generation.cluster !== this.log.cluster ||
         (typeof known === 'object' && generation.number > known.generation.number))
-    // Another host's claim of ownership may explain the loss.
+    // Another host's owner record may explain the loss.
     if (isLost) await host.ownership.check()
     // After a `doubt` meanwhile, the loss is known.
     if (isLost && !isReplaced && this.known !== 'unknown') {
@@ -402,7 +402,7 @@ export class Uploader {
       if (newest !== undefined) this.unsentSinceMs = Math.min(this.unsentSinceMs ?? begunMs, commits[0]!.wallMs)
       if (chain.phase === 'surveyed' && (newest !== undefined || snapshot !== undefined)) {
         await this.host.ownership.renew()
-        chain.phase = 'claimed'
+        chain.phase = 'announced'
         if (this.known !== chain) return
       }
       if (newest !== undefined) {
@@ -446,7 +446,7 @@ export class Uploader {
     const { host } = this
     const { objectStore, limiter, core } = host
     assert(this.base === undefined, 'a room uploads one base at a time')
-    assert(chain.phase === 'claimed', 'OWNER3: a base follows a claim')
+    assert(chain.phase === 'announced', 'OWNER3: a base follows an owner record')
     const id = new Uint8Array(4)
     host.random.fill(id)
     const named = { generation: chain.generation, last, timeMs, key: objectStore.key, id: hexEncode(id) }

@@ -25,7 +25,7 @@ import type { Data } from '../../core-ports/ports.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/format/built-in.ts'
 import { refusedBy } from '../../drafts/format/refusal.ts'
-import type { Inserted } from '../../drafts/life/claims.ts'
+import type { Inserted } from '../../drafts/life/predictions.ts'
 import type { Clock } from '../../platform.ts'
 import { parseVersion } from '../../raft-group/versioned.ts'
 import { errorAnswer, ForGuest, overLimit, overSize } from '../protocol/errors.ts'
@@ -45,8 +45,8 @@ import type { Write } from '../rules/ruled-write.ts'
 import { hasMembers, type Rules } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
 import type { WriteRules } from '../rules/write-rules.ts'
-import { assertClaim, watchInserts } from './call-claims.ts'
 import { type Caller, deriveIds, recordOf } from './call-ids.ts'
+import { assertPrediction, watchInserts } from './call-inserts.ts'
 import { changedBytes } from './changed-bytes.ts'
 import { CommitGroup } from './commit-group.ts'
 import { whileDecoded } from './decoded-load.ts'
@@ -60,7 +60,7 @@ import type { SealedRows } from './sealed-rows.ts'
 import type { WriteAnswer } from './stored-outcomes.ts'
 import { WorkTime, type WorkTimeHost } from './work-time.ts'
 import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
-import { claimsOf, type Turn, type WriteTurns } from './write-turns.ts'
+import { footprintOf, type Turn, type WriteTurns } from './write-turns.ts'
 
 export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
   readonly db: Pick<Database, 'begin'>
@@ -319,14 +319,14 @@ export class GuestWrites {
     const { contest } = attempt
     const { turns } = this.host.writing
     if (contest.turn === undefined) {
-      contest.turn = turns.take(claimsOf(tx))
+      contest.turn = turns.take(footprintOf(tx))
       if (contest.turn.due !== undefined) throw behindOthers()
     }
     const committed = await tx.commit().catch(async error => {
       // The query may have lost against any write of its collection.
       if (ran.scanned !== undefined && isHarmonyError(error, 'CONFLICT')) {
         endTurn(contest)
-        contest.turn = turns.take(claimsOf(tx, ran.scanned))
+        contest.turn = turns.take(footprintOf(tx, ran.scanned))
       }
       const sent = request.type !== 'write' ? [] : isIntent(request) ? tx.writes.ops : request.ops
       const write = { additions, sent, rights: noRights, documents: this.host.documents }
@@ -414,7 +414,7 @@ export class GuestWrites {
     const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
     if (builtIn !== undefined) {
       const { documents, limits } = this.host
-      if (request.record !== undefined) await assertClaim(request, ledger)
+      if (request.record !== undefined) await assertPrediction(request, ledger)
       const numbering = documents?.numbering
       const { write, increments } = await writeOfDraft(
         tx,

@@ -81,7 +81,7 @@ async function attempt(gateway: GuestGateway, to: Destination, call: SingleCall)
     }
     const head = { type: 'invoke', number: 1, serial: 1, startVersion: Number.MAX_SAFE_INTEGER } as const
     const memory = gateway.memory.accountOf(tenant)
-    const claim = singleCalls.add(tenant, undefined)
+    const demand = singleCalls.add(tenant, undefined)
     let bytes = 0
     try {
       // A visitor is hardly a member, so it gets no room for the larger messages of one.
@@ -93,7 +93,7 @@ async function attempt(gateway: GuestGateway, to: Destination, call: SingleCall)
       return await asGuest(to, entrant, await gateway.queue.run(tenant, () => told(encoded)))
     } finally {
       memory.add(-bytes)
-      singleCalls.delete(claim)
+      singleCalls.delete(demand)
     }
   } catch (error) {
     return errorAnswer(error, gateway.report)

@@ -16,11 +16,11 @@ import { isRow } from '../protocol/rows.ts'
 
 const turnMsMax = 1_000
 
-/** Maps the text of a key, or of a collection's prefix, to whether the claim is exclusive. */
-type Claims = ReadonlyMap<string, boolean>
+/** What a write needs: the text of each key or collection prefix, and whether exclusively. */
+type Footprint = ReadonlyMap<string, boolean>
 
 export interface Turn {
-  readonly claims: Claims
+  readonly footprint: Footprint
   /** Resolves when the turn begins. Undefined if it began at once. */
   readonly due: Promise<unknown> | undefined
   /** Resolves when the turn has ended, or has lasted too long. */
@@ -32,19 +32,19 @@ export interface Turn {
  * What a transaction has both read and written. Blind writes never conflict.
  * @param scanned The prefix of a collection in which any other write may cause a conflict.
  */
-export function claimsOf({ reads, writes }: CoreTransaction, scanned?: Uint8Array): Claims {
-  const claims = new Map<string, boolean>()
+export function footprintOf({ reads, writes }: CoreTransaction, scanned?: Uint8Array): Footprint {
+  const footprint = new Map<string, boolean>()
   for (const key of reads.keys) {
     if (writes.get(key) === undefined) continue
-    if (isRow(key)) claims.set(keyText(key.subarray(0, prefixBytes)), false)
-    claims.set(keyText(key), true)
+    if (isRow(key)) footprint.set(keyText(key.subarray(0, prefixBytes)), false)
+    footprint.set(keyText(key), true)
   }
-  return scanned === undefined ? claims : claims.set(keyText(scanned), true)
+  return scanned === undefined ? footprint : footprint.set(keyText(scanned), true)
 }
 
 export class WriteTurns {
   private readonly clock: Pick<Clock, 'after'>
-  /** The turns that have not ended, by what they claim. */
+  /** The turns that have not ended, by what they need. */
   private readonly lines = new Map<string, Set<Turn>>()
 
   constructor(clock: Pick<Clock, 'after'>) {
@@ -52,11 +52,11 @@ export class WriteTurns {
   }
 
   /** The new turn begins after all earlier ones that it conflicts with, so turns never deadlock. */
-  take(claims: Claims): Turn {
+  take(footprint: Footprint): Turn {
     const { lines, clock } = this
     const before = new Set<Turn>()
-    for (const [name, isSole] of claims)
-      for (const other of lines.get(name) ?? []) if (isSole || other.claims.get(name)) before.add(other)
+    for (const [name, isSole] of footprint)
+      for (const other of lines.get(name) ?? []) if (isSole || other.footprint.get(name)) before.add(other)
     const due = before.size === 0 ? undefined : Promise.all(Array.from(before, other => other.passed()))
     let onEnd!: () => void
     const ended = new Promise<void>(resolve => {
@@ -64,11 +64,11 @@ export class WriteTurns {
     })
     let passed: Promise<unknown> | undefined
     const turn: Turn = {
-      claims,
+      footprint,
       due,
       passed: () => (passed ??= Promise.resolve(due).then(() => endsWithin(clock, turnMsMax, ended))),
       end() {
-        for (const name of claims.keys()) {
+        for (const name of footprint.keys()) {
           const line = lines.get(name)
           assert(line?.delete(turn) === true, 'a turn ends once')
           if (line.size === 0) lines.delete(name)
@@ -76,7 +76,7 @@ export class WriteTurns {
         onEnd()
       },
     }
-    for (const name of claims.keys()) lines.set(name, (lines.get(name) ?? new Set<Turn>()).add(turn))
+    for (const name of footprint.keys()) lines.set(name, (lines.get(name) ?? new Set<Turn>()).add(turn))
     return turn
   }
 }

@@ -17,10 +17,10 @@ const clock = {
   },
 }
 
-/** A claim is a letter each for address, user and room, and then anything. */
-function sharesOf(claims: string): Shares<string> {
+/** A demand is a letter each for address, user and room, and then anything. */
+function sharesOf(demands: string): Shares<string> {
   const shares = new Shares<string>()
-  for (const claim of claims.split(' ')) shares.add([...claim.slice(0, 3)], claim)
+  for (const demand of demands.split(' ')) shares.add([...demand.slice(0, 3)], demand)
   return shares
 }
 
@@ -30,7 +30,7 @@ it('addresses take turns, then their users, then their rooms', () => {
   expect([shares.total, shares.peek(), shares.shareOf([...'Cdx'])]).toEqual([0, undefined, 1])
 })
 
-it('only a far larger holder is preempted, and loses its newest claim', () => {
+it('only a far larger holder is preempted, and loses its newest demand', () => {
   const shares = sharesOf('Aax1 Aax2 Aax3 Aby Bcz')
   const preempted = ['Cdz', 'Adz', 'Aax', 'Aby', 'Bcz'].map(tenant => shares.preemptedBy([...tenant]))
   expect(preempted).toEqual(['Aax3', 'Aax3', undefined, undefined, undefined])

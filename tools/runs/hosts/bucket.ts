@@ -12,7 +12,7 @@ export const dayMs = 24 * 60 * 60 * 1000
 export class SimulatedBucket {
   readonly objects = new Map<string, Uint8Array>()
   readonly requests: { readonly verb: string; readonly name: string; readonly atMs: number }[] = []
-  /** Names that were written again with other bytes. Only the renewals of claims may be. */
+  /** Names that were written again with other bytes. Only the renewals of owner records may be. */
   readonly changed: string[] = []
   /** `shaky`: some requests fail, some puts take effect after their failure, some take seconds. */
   state: 'up' | 'down' | 'shaky' | 'hanging' = 'up'
@@ -38,7 +38,7 @@ export class SimulatedBucket {
     return copy
   }
 
-  /** Without those for the claims, which even an idle host lists. */
+  /** Without those for the owner records, which even an idle host lists. */
   get chainRequests(): SimulatedBucket['requests'] {
     return this.requests.filter(({ name }) => !name.startsWith('owner'))
   }

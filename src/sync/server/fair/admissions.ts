@@ -5,7 +5,7 @@
 
 import { assert } from '../../../base/assert.ts'
 import { Budget } from '../../../base/budget.ts'
-import { type Claim, Shares, type Tenant } from '../../../base/shares.ts'
+import { type Demand, Shares, type Tenant } from '../../../base/shares.ts'
 import type { Cancel, Clock } from '../../../platform.ts'
 import { type ForGuest, overLimit } from '../../protocol/errors.ts'
 import { userOf } from './tenants.ts'
@@ -19,7 +19,7 @@ export class Admissions {
   private readonly waiting = new Shares<() => void>()
   /** The requests of the last second that were admitted or wait, with their times. */
   private readonly recent = new Shares<number>()
-  private readonly byAge: Claim<number>[] = []
+  private readonly byAge: Demand<number>[] = []
   private cancelRefill: Cancel | undefined
 
   constructor(clock: Pick<Clock, 'now' | 'after'>, perSecond: number) {
@@ -49,9 +49,9 @@ export class Admissions {
     const cancel = clock.after(waitMs, () => {
       // After a stall of the process, this timer may run before that of the refill.
       this.grant()
-      if (waiting.delete(claim)) refuse(refusal())
+      if (waiting.delete(demand)) refuse(refusal())
     })
-    const claim = waiting.add(tenant, () => {
+    const demand = waiting.add(tenant, () => {
       cancel()
       admit()
     })

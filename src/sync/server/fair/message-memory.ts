@@ -2,7 +2,7 @@
  * The limit `memoryBytes` of guests. Bytes in a socket cannot be taken back. So above the limit,
  * a tenant goes on while it stays within its share (FAIR1) of a reserve.
  */
-import { type Claim, Shares, type Tenant } from '../../../base/shares.ts'
+import { type Demand, Shares, type Tenant } from '../../../base/shares.ts'
 
 /** Both are multiples of the limit. Shares shrink as tenants come, so their sum needs a ceiling. */
 const reserve = 0.25
@@ -32,15 +32,15 @@ export class MessageMemory {
   accountOf(tenant: Tenant): MemoryAccount {
     const { shares, limit } = this
     let held = 0
-    let claim: Claim<undefined> | undefined
+    let demand: Demand<undefined> | undefined
     return {
       add(bytes) {
         if (bytes === 0) return
         held += bytes
-        claim ??= shares.add(tenant, undefined, 0)
-        if (held !== 0) return shares.resize(claim, held)
-        shares.delete(claim)
-        claim = undefined
+        demand ??= shares.add(tenant, undefined, 0)
+        if (held !== 0) return shares.resize(demand, held)
+        shares.delete(demand)
+        demand = undefined
       },
       isExhausted(bytes = 0, factor = 1) {
         const total = shares.total + bytes

@@ -29,7 +29,7 @@ export class FairSemaphore {
     if (this.waiting.total === 0 && this.isEligible(tenant) && this.fits(amount)) return this.hold(tenant, work, amount)
     return new Promise((resolve, reject) => {
       const cancel = this.clock.after(waitMs, () => {
-        this.waiting.delete(claim)
+        this.waiting.delete(demand)
         reject(this.refusal())
         this.grant()
       })
@@ -37,18 +37,18 @@ export class FairSemaphore {
         cancel()
         resolve(this.hold(tenant, work, amount))
       }
-      const claim = this.waiting.add(tenant, { amount, begin })
+      const demand = this.waiting.add(tenant, { amount, begin })
       this.grant()
     })
   }
 
   private async hold<T>(tenant: Tenant, work: () => Promise<T>, amount: number): Promise<T> {
     assert(this.fits(amount), 'work above the capacity runs alone')
-    const claim = this.held.add(tenant, undefined, amount)
+    const demand = this.held.add(tenant, undefined, amount)
     try {
       return await work()
     } finally {
-      this.held.delete(claim)
+      this.held.delete(demand)
       this.grant()
     }
   }

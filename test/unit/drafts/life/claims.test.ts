@@ -1,6 +1,12 @@
 /** D30: an id that a commit has inserted at another position may be another document's. */
 import { describe, expect, it } from 'vitest'
-import { checksumOf, claimOf, insertedOf, isDisplaced, mayBeDisplaced } from '../../../../src/drafts/life/claims.ts'
+import {
+  checksumOf,
+  insertedOf,
+  isDisplaced,
+  mayBeDisplaced,
+  predictionOf,
+} from '../../../../src/drafts/life/predictions.ts'
 
 it.each<[(string | number)[], boolean]>([
   [[1, 2, 3, 4], true],
@@ -12,10 +18,10 @@ it.each<[(string | number)[], boolean]>([
 ])('after a shift of %j, the edit is refused: %s', (ids, isRefused) => {
   const documents = ids.map(id => ({ collection: 'items', id }))
   const checksums = documents.map(checksumOf)
-  const claim = claimOf('creator', documents[1]!, checksums.slice(0, 3))!
+  const prediction = predictionOf('creator', documents[1]!, checksums.slice(0, 3))!
   expect(checksums.every(Number.isSafeInteger)).toBe(true)
-  expect(isDisplaced(claim, checksums.slice(1))).toBe(isRefused)
-  expect(isDisplaced(claim, checksums.slice(2))).toBe(true)
+  expect(isDisplaced(prediction, checksums.slice(1))).toBe(isRefused)
+  expect(isDisplaced(prediction, checksums.slice(2))).toBe(true)
 })
 
 /** An id that begins with `?` comes from the schema. */
@@ -31,7 +37,7 @@ const runOf = (texts: Record<string, string>) =>
   )
 const days = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`day ${i}`, '']))
 
-describe.each(['with marks', 'without marks'])('a commit %s lacks the claimed id', way => {
+describe.each(['with marks', 'without marks'])('a commit %s lacks the predicted id', way => {
   it.each<[string, string, Record<string, string>, Record<string, string>, boolean]>([
     ['it has found it', 'today', { today: '', '?first': 'Tea' }, { '?second': 'Tea' }, false],
     ['it has found it last', 'today', { '?first': 'Tea', today: '' }, { '?second': 'Tea' }, false],
@@ -55,9 +61,9 @@ describe.each(['with marks', 'without marks'])('a commit %s lacks the claimed id
     ['it has counted on beside a found one', 'no 1', { today: '', 'no 1': 'Bill 1' }, { 'no 2': 'Bill 2' }, true],
     ['it has taken another beside a found one', 'tea', { drinks: '', tea: 'Tea' }, { 'tea-2': 'Tea' }, true],
   ])('%s', (_, id, previewed, committed, withMarks) => {
-    const claim = claimOf('creator', { collection: 'items', id }, runOf(previewed))!
+    const prediction = predictionOf('creator', { collection: 'items', id }, runOf(previewed))!
     const inserted = runOf(committed).filter((_, i) => way === 'with marks' || i % 2 === 0)
-    expect(isDisplaced(claim, inserted)).toBe(withMarks || way === 'without marks')
-    expect(mayBeDisplaced(claim, inserted)).toBe(true)
+    expect(isDisplaced(prediction, inserted)).toBe(withMarks || way === 'without marks')
+    expect(mayBeDisplaced(prediction, inserted)).toBe(true)
   })
 })

@@ -116,7 +116,7 @@ export class World<Tab extends Inhabitant<Tab>> {
     const { write, fate, needs, isPrivate, tab: author } = this.plan(id)
     const { kind } = this.scene
     const creator = write && needs
-    const hasClaim = creator !== undefined && this.plan(creator).write === undefined
+    const hasPrediction = creator !== undefined && this.plan(creator).write === undefined
     return {
       id,
       isOwn: source === 'own',
@@ -124,7 +124,7 @@ export class World<Tab extends Inhabitant<Tab>> {
       isSendable: !isPrivate || tab === author,
       target: write && { collection: 'notes', id: 1, name: 'note', write },
       creators: creator ? [creator] : [],
-      claim: hasClaim ? { creator, checksum: previewed, at: 0, count: 1, previewed: [previewed] } : undefined,
+      prediction: hasPrediction ? { creator, checksum: previewed, at: 0, count: 1, previewed: [previewed] } : undefined,
       author: { handle: `${author}` },
       names: new Set(needs && !write ? [needs] : []),
       shownIds: fate === 'draws the id again' ? [shownId(id)] : [],

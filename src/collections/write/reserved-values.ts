@@ -27,16 +27,16 @@ const documentsAtOnce = 1000
 const ownersKept = 8
 
 /** By entry: the ids of the outdated documents that will need it. */
-type Claims = KeyMap<readonly Uint8Array[]>
+type Owners = KeyMap<readonly Uint8Array[]>
 
 export const uniqueIndexesOf = ({ indexes }: StoredCollection): readonly StoredIndex[] =>
   indexes.filter(({ unique, state }) => unique && state !== 'failed')
 
-export class UniqueClaims {
+export class ReservedValues {
   private readonly core: Data
   private readonly unbuilt: UnbuiltUnique
   /** By collection. `of` names the data and the indexes for which they were read. */
-  private readonly read = new Map<string, { readonly of: string; readonly claims: Promise<Claims> }>()
+  private readonly read = new Map<string, { readonly of: string; readonly reserved: Promise<Owners> }>()
 
   constructor(core: Data, unbuilt: UnbuiltUnique) {
     this.core = core
@@ -68,9 +68,9 @@ export class UniqueClaims {
     const { id, collection, contested } = planned
     await this.unbuilt.assertFree(definition, known, planned, writer)
     if (!collection.isMigrating || contested.length === 0) return
-    const claims = await this.claimsIn(definition, known, collection)
+    const reserved = await this.reservedIn(definition, known, collection)
     for (const { index, entry } of contested) {
-      const owners = claims.get(entry) ?? []
+      const owners = reserved.get(entry) ?? []
       if (owners.length === 0 || owners.some(owner => equalBytes(owner, id))) continue
       // An owner that was rewritten or deleted since has left the matter to the index.
       const rows = new EntryReader(await writer.look(owners.map(owner => keyIn(collection.number, owner))))
@@ -86,7 +86,7 @@ export class UniqueClaims {
     for (const name of this.read.keys()) if (!collectionIn(known.catalog, name)?.isMigrating) this.read.delete(name)
   }
 
-  private claimsIn(definition: Definition, { catalog }: KnownCatalog, collection: StoredCollection): Promise<Claims> {
+  private reservedIn(definition: Definition, { catalog }: KnownCatalog, collection: StoredCollection): Promise<Owners> {
     const { name } = definition
     const numbers = uniqueIndexesOf(collection).map(({ number }) => number)
     const of = JSON.stringify([
@@ -96,15 +96,15 @@ export class UniqueClaims {
       numbers,
     ])
     const before = this.read.get(name)
-    if (before?.of === of) return before.claims
-    const claims = this.scan(definition, collection)
-    this.read.set(name, { of, claims })
-    claims.catch(() => this.read.delete(name))
-    return claims
+    if (before?.of === of) return before.reserved
+    const reserved = this.scan(definition, collection)
+    this.read.set(name, { of, reserved })
+    reserved.catch(() => this.read.delete(name))
+    return reserved
   }
 
-  private async scan(definition: Definition, collection: StoredCollection): Promise<Claims> {
-    const claims: Claims = new KeyMap()
+  private async scan(definition: Definition, collection: StoredCollection): Promise<Owners> {
+    const reserved: Owners = new KeyMap()
     const indexes = uniqueIndexesOf(collection)
     for await (const page of pagesOf(this.core, rowsOf(collection.number), documentsAtOnce)) {
       for (const row = new EntryReader(page); row.next(); ) {
@@ -113,13 +113,13 @@ export class UniqueClaims {
         try {
           const document = await documentOf(row, definition)
           for (const entry of indexes.flatMap(index => entryKeys(index, document, id)))
-            claims.set(entry, [...(claims.get(entry) ?? []).slice(-ownersKept), id])
+            reserved.set(entry, [...(reserved.get(entry) ?? []).slice(-ownersKept), id])
         } catch (error) {
           // A document that cannot be migrated has no new values.
           if (!isHarmonyError(error, 'VALIDATION')) throw error
         }
       }
     }
-    return claims
+    return reserved
   }
 }

@@ -4,7 +4,7 @@ import { keyText } from '../../base/key-map.ts'
 import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
 import type { Insert } from '../../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { claimIn, type Inserted, insertedOf, mayBeDisplaced } from '../../drafts/life/claims.ts'
+import { type Inserted, insertedOf, mayBeDisplaced, predictionIn } from '../../drafts/life/predictions.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
@@ -44,9 +44,9 @@ export function watchInserts(
  * Checks an edit that was sent before the draft that created its document was answered.
  * @throws ForGuest, which sends the edit back with all later drafts.
  */
-export async function assertClaim(request: CallRequest, ledger: WriteLedger): Promise<void> {
+export async function assertPrediction(request: CallRequest, ledger: WriteLedger): Promise<void> {
   const creator = recordOf(request)?.creator
-  const claim = creator === undefined ? undefined : claimIn(recordOf(request))
-  if (claim !== undefined && mayBeDisplaced(claim, await ledger.insertedBy(creator!)))
+  const prediction = creator === undefined ? undefined : predictionIn(recordOf(request))
+  if (prediction !== undefined && mayBeDisplaced(prediction, await ledger.insertedBy(creator!)))
     throw new ForGuest(new HarmonyError('TIMEOUT', 'a mutator before this draft may have taken another id'))
 }

@@ -1,6 +1,7 @@
 /**
  * A mutator may compute an id, such as the next free number, and commit under another one. So an
- * edit of its previewed document carries a *claim*, which is compared with the commit (D30).
+ * edit of its previewed document carries a *prediction*, which is compared with the commit (D30).
+ * It is stored and sent in a field named `claim`.
  */
 import { crc32c } from '../../base/checksum.ts'
 import { encodeText } from '../../base/text.ts'
@@ -13,20 +14,20 @@ import type { Insert } from '../../database/transaction/defaults.ts'
  */
 export type Inserted = readonly number[]
 
-export interface Claim {
+export interface Prediction {
   /** The id of the mutator's draft. */
   readonly creator: string
   readonly checksum: number
   /** The position of the document among those that the preview has inserted into its collection. */
   readonly at: number
   readonly count: number
-  /** The checksums of those inserted documents. For a long list, only the claimed one's. */
+  /** The checksums of those inserted documents. For a long list, only the predicted one's. */
   readonly previewed: Inserted
   /** The marks of `previewed`. Release 0.6 omits them. */
   readonly marks?: readonly number[]
 }
 
-/** Limits the checksums in a claim, because each edit stores and sends them. */
+/** Limits the checksums in a prediction, because each edit stores and sends them. */
 const previewedMax = 64
 const [collections, series, ids] = [2 ** 14, 2 ** 11, 2 ** 28]
 
@@ -67,7 +68,7 @@ const inCollectionOf = (checksum: number, all: Inserted): Inserted => inGroupOf(
 const markIn = (all: Inserted, checksum: number): number => all[all.indexOf(checksum) + 1] ?? -1
 
 /** Undefined if the preview has not inserted the document. */
-export function claimOf(creator: string, document: DocumentRef, ofPreview: Inserted): Claim | undefined {
+export function predictionOf(creator: string, document: DocumentRef, ofPreview: Inserted): Prediction | undefined {
   const checksum = checksumOf(document)
   const all = inCollectionOf(checksum, ofPreview)
   const [at, count] = [all.indexOf(checksum), all.length]
@@ -76,22 +77,24 @@ export function claimOf(creator: string, document: DocumentRef, ofPreview: Inser
   return { creator, checksum, at, count, previewed, marks: previewed.map(one => markIn(ofPreview, one)) }
 }
 
-/** Undefined for anything but a claim. A host gets it from a guest. */
-export function claimIn(argument: unknown): Claim | undefined {
-  const claim = (argument as { readonly claim?: Claim } | undefined)?.claim
-  const hasNumbers = [claim?.checksum, claim?.at, claim?.count].every(one => typeof one === 'number')
-  return hasNumbers && Array.isArray(claim!.previewed) && claim!.previewed.length <= previewedMax ? claim : undefined
+/** Undefined for anything but a prediction. A host gets it from a guest. */
+export function predictionIn(argument: unknown): Prediction | undefined {
+  const prediction = (argument as { readonly claim?: Prediction } | undefined)?.claim
+  const hasNumbers = [prediction?.checksum, prediction?.at, prediction?.count].every(one => typeof one === 'number')
+  return hasNumbers && Array.isArray(prediction!.previewed) && prediction!.previewed.length <= previewedMax
+    ? prediction
+    : undefined
 }
 
-/** Whether this run has inserted another document in the place of the claimed one. */
-export const isDisplaced = (claim: Claim, ofRun: Inserted = []): boolean =>
-  mayBeDisplaced(claim, ofRun) && (ofRun.includes(claim.checksum) || hasSuccessor(claim, ofRun))
+/** Whether this run has inserted another document in the place of the predicted one. */
+export const isDisplaced = (prediction: Prediction, ofRun: Inserted = []): boolean =>
+  mayBeDisplaced(prediction, ofRun) && (ofRun.includes(prediction.checksum) || hasSuccessor(prediction, ofRun))
 
 /**
- * For a run that has not inserted the claimed id. Each new id may be its successor, unless it takes
- * the place of another previewed insert with the same mark.
+ * For a run that has not inserted the predicted id. Each new id may be its successor, unless it
+ * takes the place of another previewed insert with the same mark.
  */
-function hasSuccessor({ checksum, previewed, marks = [] }: Claim, ofRun: Inserted): boolean {
+function hasSuccessor({ checksum, previewed, marks = [] }: Prediction, ofRun: Inserted): boolean {
   const isNew = (one: number): boolean => !previewed.includes(one)
   // A run that counts on may have skipped the document, whose number is now another one's.
   if (inGroupOf(checksum, ofRun, ids).some(isNew)) return true
@@ -109,7 +112,7 @@ function hasSuccessor({ checksum, previewed, marks = [] }: Claim, ofRun: Inserte
  * A page of release 0.6 refuses an edit on this alone, even one that it has sent. So a host has to
  * send such an edit back.
  */
-export function mayBeDisplaced({ checksum, at, count, previewed }: Claim, ofRun: Inserted = []): boolean {
+export function mayBeDisplaced({ checksum, at, count, previewed }: Prediction, ofRun: Inserted = []): boolean {
   const now = inCollectionOf(checksum, ofRun)
   // A run that finds today's counter, instead of creating it, inserts nothing new.
   if (now.every(one => previewed.includes(one))) return false
