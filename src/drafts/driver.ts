@@ -183,7 +183,7 @@ export class DraftDriver implements SentDrafts {
     if (confirming !== undefined) this.dispatch({ type: 'user pending' })
     void confirming?.then(cause => this.dispatch({ type: 'user', refusal: cause && { reason: cause.message, cause } }))
     for (const one of stored) this.dispatch({ type: 'read', draft: this.callOf(one, false), stored: one })
-    this.bases.keepMissing()
+    this.bases.recordMissing()
   }
 
   dispatch(input: Input<Call>): void {
@@ -214,9 +214,9 @@ export class DraftDriver implements SentDrafts {
       case 'pass base on':
         return this.bases.passOn(effect.drafts, effect.run)
       case 'take base out':
-        return this.bases.takeOut(effect.draft, effect.run)
+        return this.bases.revert(effect.draft, effect.run)
       case 'refused':
-        if (effect.isNews) this.bases.doubt(effect.draft)
+        if (effect.isNews) this.bases.markRefused(effect.draft)
         return this.onRefused(effect.draft, effect.refusal, effect.isNews ? events : [])
       case 'show':
         return this.show(effect.drafts, effect.version, effect.isReadable)
@@ -361,7 +361,7 @@ export class DraftDriver implements SentDrafts {
       const isSucceeded = drafts.some(({ id, reason }) => id === successor?.id && reason === undefined)
       if (successor !== undefined && (!isSucceeded || dependents.length > 0)) return
       await this.refuseAll(dependents)
-      await this.bases.takeOut(call)
+      await this.bases.revert(call)
       outbox.assertTurn?.()
       await outbox.remove(stored, undefined)
       this.dispatch({ type: 'dropped', id: call.id })
@@ -428,7 +428,7 @@ export class DraftDriver implements SentDrafts {
   async argumentOf({ id, args }: StoredDraft, receiver: 'here' | 'newer'): Promise<unknown> {
     const call = this.state.drafts.get(id)
     if (call === undefined || (receiver === 'here' && !needsBase(call))) return decodeArgument(args)
-    await this.bases.complete(call, this.options.outbox)
+    await this.bases.waitFor(call, this.options.outbox)
     return receiver === 'here' ? this.bases.withBase(call) : this.bases.forHost(call)
   }
 
@@ -459,8 +459,8 @@ export class DraftDriver implements SentDrafts {
   passBasesOn(decisions: readonly Decision[]): Promise<unknown> {
     const groups = byDocument(this.state, this.callsOf(decisions))
     const refused = this.callsOf(decisions.filter(({ outcome }) => 'reason' in outcome))
-    const doubting = refused.flatMap(call => this.bases.doubt(call))
-    return Promise.all([...doubting, ...[...groups].flatMap(([run, calls]) => this.bases.passOn(calls, run))])
+    const marking = refused.flatMap(call => this.bases.markRefused(call))
+    return Promise.all([...marking, ...[...groups].flatMap(([run, calls]) => this.bases.passOn(calls, run))])
   }
 
   async dependentsOf(decisions: readonly Decision[], sent: number): Promise<Decision<Refusal>[]> {
@@ -478,7 +478,7 @@ export class DraftDriver implements SentDrafts {
 
   private onListed(call: Call): void {
     if (call.isOwn) this.store(call)
-    if (call.base === 'reading') this.bases.keep(call)
+    if (call.base === 'reading') this.bases.record(call)
     if (call.creator === 'likely') this.creators.checks.add(call)
     this.sights.onListed(call)
     this.showAgain(call)

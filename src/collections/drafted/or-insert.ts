@@ -12,7 +12,7 @@ import { awaited, carriedOut, type Soon, type Steps } from '../schema/validation
 import type { Place } from '../schema/watched-fields.ts'
 import type { Edit } from '../write/edits.ts'
 import { newDocument } from '../write/upsert.ts'
-import { withFillings } from './output.ts'
+import { withFillings } from './fillings.ts'
 
 /**
  * Returns `orInsert` as it is stored. Both branches get the ids and times that the call has drawn.

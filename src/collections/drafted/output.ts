@@ -1,19 +1,25 @@
 /**
- * What the author's schema makes of the values in an update (D10). The machine that runs the draft
- * would parse a time in its own zone, and draw other ids for the elements of a list.
+ * Parses the values of a drafted update on the device of its author (D10). The *executor*, which
+ * commits the draft later, would parse a time in its own zone, and generate other ids.
  *
- * The run validates the whole document, so it parses this output once more. A value whose output
- * would change again keeps its input, as does one with an asynchronous schema.
+ * The executor validates the whole document, so it parses each value once more. That limits what
+ * the draft can carry:
+ *
+ *   if                                            the draft carries
+ *   a second parse changes nothing                the output, and the fields that were stripped
+ *   a second parse changes the output             the input
+ *   the schema is asynchronous                    the input
+ *   the variants of a union give other outputs    the input, with generated ids and times
+ *   a fallback (`catch`) replaces a stored value  that value, so that the executor keeps it (K23)
  */
 import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
-import { encoded, fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
+import { encoded, isSame, valueAt } from '../format/values.ts'
 import { withoutFallbacks } from '../revision/foreign-values.ts'
-import { filledIn, withAll } from '../schema/defaults.ts'
+import { withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { fieldsOf } from '../schema/field-tree.ts'
-import { applied, isPatch, mapChange, merged, ValueSet } from '../schema/operators.ts'
+import { mapChange, merged, ValueSet } from '../schema/operators.ts'
 import { drawnIn, fallbacksAt, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
 import { carriedOut } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
@@ -30,127 +36,80 @@ export function outputOf(
   seen: () => Fields | undefined,
   agreed?: Map<string, unknown>,
 ): Fields {
+  // Only the fields of the change are certain. The rest of the document is as the page saw it.
   const known = merged({}, change)
   const whole = () => ({ ...merged(seen(), change), [definition.key]: id })
+
+  /** @param inputs The one value at this place, or the elements that are added to its list. */
+  const outputsAt = (place: Place, part: 'value' | 'elements', inputs: readonly unknown[]): readonly unknown[] => {
+    const parsers = parsersAt(definition, place, part, known, whole)
+    const onAgreed = ([one]: readonly unknown[]) => agreed?.set(JSON.stringify(place), one)
+    const outputs = stableOutputs(inputs, parsers, () => parsersAt(definition, place, part, whole()), onAgreed)
+    if (isSame(outputs, inputs)) return inputs
+    const fallbacks = carriedOut(fallbacksAt(definition, place, part, inputs, known, whole))
+    if (fallbacks instanceof Promise) return inputs
+    const document = fallbacks.some(some => some.length > 0) ? seen() : undefined
+    const seenValue = valueAt(document, place)
+    const seenElements = new ValueSet(part === 'elements' && isArray(seenValue) ? seenValue : [])
+    return inputs.map((input, i) => {
+      // Without the document, any input that can be stored may be the stored value.
+      const mayBeStored = document === undefined ? encoded(input) !== undefined : seenElements.has(input)
+      const stored = mayBeStored ? input : part === 'value' ? seenValue : undefined
+      return withoutFallbacks({ stored, given: input, made: outputs[i], again: undefined }, fallbacks[i])
+    })
+  }
+
   const differing = new Set<string>()
   const output = mapChange(change, (value, place) => {
     if (value === undefined || place[0] === definition.key) return value
     if (isOperator(value) && value.kind !== 'arrayUnion') return value
-    const part = isOperator(value) ? 'elements' : 'value'
     // Equal operands are one element, as in a direct call. With their new ids they would differ.
-    const taken = new ValueSet([])
-    const inputs = isOperator(value) ? (value.operand as unknown[]).filter(one => taken.add(one)) : [value]
-    const parsers = parsersAt(definition, place, part, known, whole)
-    const onAgreed = ([one]: readonly unknown[]) => agreed?.set(JSON.stringify(place), one)
-    const made = fixed(inputs, parsers, () => parsersAt(definition, place, part, whole()), onAgreed)
-    if (isSame(made, inputs)) return value
-    const fallbacks = carriedOut(fallbacksAt(definition, place, part, inputs, known, whole))
-    if (fallbacks instanceof Promise) return value
-    // The run keeps a stored value from its fallback (K23), so it has to get that value.
-    const document = fallbacks.some(some => some.length > 0) ? seen() : undefined
-    const found = valueAt(document, place)
-    const shown = new ValueSet(part === 'elements' && isArray(found) ? found : [])
-    const outputs = inputs.map((given, i) => {
-      const mayBeStored = document === undefined ? encoded(given) !== undefined : shown.has(given)
-      const stored = mayBeStored ? given : part === 'value' ? found : undefined
-      return withoutFallbacks({ stored, given, made: made[i], again: undefined }, fallbacks[i])
-    })
-    if (isSame(outputs, inputs)) return value
+    const inputs = isOperator(value) ? distinct(value.operand as unknown[]) : [value]
+    const outputs = outputsAt(place, isOperator(value) ? 'elements' : 'value', inputs)
+    if (outputs === inputs || isSame(outputs, inputs)) return value
     differing.add(place[0]!)
     return isOperator(value) ? operatorOf(value.kind, outputs) : outputs[0]
   })
   return Object.fromEntries([...differing].map(name => [name, output[name]]))
 }
 
-/** The defaults of an object, for a run that creates it, or that changes this tag of it. */
-type Filling = readonly [place: Place, defaults: Fields, tag?: string]
-
-/** Only the run knows whether a patch creates its object, or a tag switches the variant. */
-export function fillingsOf(definition: Definition, id: unknown, change: Fields, seen: () => Fields | undefined) {
-  const [tree, known] = [fieldsOf(definition), merged({}, change)]
-  const whole = () => ({ ...merged(seen(), change), [definition.key]: id })
-  const found: Filling[] = []
-  const visit = (fields: Fields, place: Place, shapes = tree.root): void => {
-    const fitting = tree.fitting(shapes, fields)
-    const [tag] =
-      (shapes.length > 1 &&
-        tree
-          .tagsOf(shapes)
-          .get(fitting[0]!)
-          ?.find(([name]) => fields[name] !== undefined)) ||
-      []
-    const note = (input: unknown): boolean => {
-      const parsers = parsersAt(definition, place, 'value', known, whole)
-      const [output] = fixed([input], parsers, () => parsersAt(definition, place, 'value', whole()))
-      const own = filledIn(output, input).filter(
-        ([path]) => path.length === 1 && !tree.mayBeDerived([...place, ...path]),
-      )
-      const defaults = Object.fromEntries(own.map(([[name], value]) => [name, value]))
-      return own.length > 0 && found.push(tag === undefined ? [place, defaults] : [place, defaults, tag]) > 0
-    }
-    const isNoted = place.length > 0 && note(applied(definition, {}, fields))
-    if (!isNoted && tag !== undefined) note(valueAt(whole(), place))
-    for (const [name, value] of Object.entries(fields))
-      if (isPatch(value)) visit(value.operand as Fields, [...place, name], tree.inside(fitting, name))
-  }
-  visit(change, [])
-  return found
+function distinct(values: readonly unknown[]): unknown[] {
+  const taken = new ValueSet([])
+  return values.filter(one => taken.add(one))
 }
 
 /**
- * The change with the defaults that it needs for this document.
- * @param filled From `fillingsOf`. A guest may send anything.
+ * Parses values as far as a second parse gives the same result. Otherwise it returns the inputs.
+ * @param parsers One for each variant that the stored document may have.
+ * @param likelyParsers Those for the variant that the page has seen.
+ * @param onAgreed Called if all variants that accept the inputs give the same outputs.
  */
-export function withFillings(
-  filled: unknown,
-  stored: Fields,
-  change: Fields,
-  isWanted: (place: Place, name: string) => boolean,
-): Fields {
-  if (!isArray(filled)) return change
-  const textOf = (place: unknown) =>
-    isArray(place) && place.every(step => typeof step === 'string') && JSON.stringify(place)
-  const byPlace = new Map(filled.filter(isArray).map(one => [textOf(one[0]), one]))
-  const visit = (fields: Fields, place: Place): Fields => {
-    const [[, defaults, tag] = [], found] = [byPlace.get(textOf(place)), valueAt(stored, place)]
-    const isNew = !isRecord(found) || (typeof tag === 'string' && fieldOf(found, tag) !== fields[tag])
-    const added = Object.entries(isNew && isRecord(defaults) ? defaults : {}).filter(
-      ([name]) => (fieldOf(fields, name) ?? fieldOf(found, name)) === undefined && isWanted(place, name),
-    )
-    const passed = Object.entries(fields).map(([name, value]) => [
-      name,
-      isPatch(value) ? operatorOf('patch', visit(value.operand as Fields, [...place, name])) : value,
-    ])
-    return Object.fromEntries([...passed, ...added])
-  }
-  return visit(change, [])
-}
-
-/** @param likely The parsers for the variant that the page has seen. */
-function fixed(
+export function stableOutputs(
   inputs: readonly unknown[],
   parsers: readonly Parser[],
-  likely: () => Parser[],
+  likelyParsers: () => Parser[],
   onAgreed?: (outputs: readonly unknown[]) => void,
 ): readonly unknown[] {
   const accepting = (all: readonly Parser[]) =>
-    all.map(parse => ({ parse, made: atOnce(parse, inputs) })).filter(({ made }) => made[0] !== undefined)
+    all.map(parse => ({ parse, parsed: parseSync(parse, inputs) })).filter(({ parsed }) => parsed[0] !== undefined)
   const [first, ...others] = accepting(parsers)
   if (first === undefined) return inputs
-  const isAgreed = others.every(({ made }) => isSame(made, first.made))
-  if (isAgreed) onAgreed?.(first.made)
-  const seen = isAgreed ? [] : accepting(likely())
+  const isAgreed = others.every(({ parsed }) => isSame(parsed, first.parsed))
+  if (isAgreed) onAgreed?.(first.parsed)
+  const likely = isAgreed ? [] : accepting(likelyParsers())
   // Without the document, the variant that takes all of the input is the likeliest.
-  const { parse, made } = seen.find(one => isSame(withStripped(one.made, inputs), one.made)) ?? seen[0] ?? first
-  if (isSame(made, inputs)) return inputs
-  // Where variants differ, only the run knows which applies. Ids and times cannot wait for it.
+  const takingAll = likely.find(({ parsed }) => isSame(withStripped(parsed, inputs), parsed))
+  const { parse, parsed } = takingAll ?? likely[0] ?? first
+  if (isSame(parsed, inputs)) return inputs
+  // Where variants differ, only the executor knows which applies. Ids and times cannot wait for it.
   const outputs = isAgreed
-    ? (withStripped(made, inputs) as unknown[])
-    : withAll(inputs, drawnIn(inputs, made, atOnce(parse, inputs)))
-  return isSame(atOnce(parse, outputs), made) ? outputs : inputs
+    ? (withStripped(parsed, inputs) as unknown[])
+    : withAll(inputs, drawnIn(inputs, parsed, parseSync(parse, inputs)))
+  return isSame(parseSync(parse, outputs), parsed) ? outputs : inputs
 }
 
-function atOnce(parse: Parser, values: readonly unknown[]): readonly unknown[] {
+/** Empty if the schema is asynchronous. */
+function parseSync(parse: Parser, values: readonly unknown[]): readonly unknown[] {
   const outputs = carriedOut(parse(values))
   return outputs instanceof Promise ? [] : outputs
 }

@@ -1,17 +1,19 @@
 /**
  * Keeps the bases of drafts right while drafts come and go. The *base* of an update or put of
  * `db.draft` is the document as this device had it. Newer code needs it to migrate the draft (D11).
- * Most bases are not stored, because they follow from the draft before (D18, `runs.ts`).
+ * The undecided drafts of one document and schema version form a *run*. Most of their bases are not
+ * stored, because they follow from the draft before (D18, `runs.ts`).
  *
- *   a draft is     method    what happens
- *   made           keep      its base is read and stored (`new-bases.ts`)
- *   committed      passOn    the next draft of its run stores the base that was implied
- *   refused        passOn    likewise, because the user saw the refused change
- *                  doubt     later drafts note which fields of their bases were never committed
- *   withdrawn      takeOut   the bases of later drafts lose its change
+ *   a draft is   method        what happens
+ *   made         record        its base is read and stored (`new-bases.ts`)
+ *   committed    passOn        the next draft of its run stores the base that was implied
+ *   refused      passOn        likewise, because the user saw the refused change
+ *                markRefused   later drafts note which fields of their bases were never committed
+ *   withdrawn    revert        the bases of later drafts lose its change
+ *   migrated     withBase      its argument gets the base
  *
  * A draft is stored before its base, because a page that is being left cannot wait for a read. So
- * another tab may have to wait for that base (`expect`, `complete`).
+ * another tab may have to wait for that base (`expect`, `waitFor`).
  */
 
 import { pause } from '../../core-ports/pause.ts'
@@ -36,6 +38,7 @@ import {
   keptAs,
   lastOfEachRun,
   mutatedIn,
+  type Run,
   resultOf,
   runOf,
   runUpTo,
@@ -44,21 +47,24 @@ import {
 } from './runs.ts'
 
 /** The time within which a tab stores the base of its draft, unless it is closed first. */
-const storedMs = local.timeoutMs + 200
+const storedWithinMs = local.timeoutMs + 200
 
 /** Whether this code has to migrate the draft, and would use its base for that. */
 export const needsBase = (call: Call): boolean => call.edit?.needsBase === true
 
 /** The fields that a draft may write into its document. */
-const namedBy = ({ target, args }: Call): FieldNames =>
+const fieldsNamedBy = ({ target, args }: Call): FieldNames =>
   target?.write === 'update' ? Object.keys((args as DraftedArgument).change ?? {}) : undefined
 
 /** The fields that these drafts may write into the document of a later update. True: any. */
-function writtenBy(earlier: readonly Call[], { target }: Call): KeptBase['refused'] {
+function fieldsWrittenBy(earlier: readonly Call[], { target }: Call): KeptBase['refused'] {
   if (target?.write !== 'update' && target?.write !== 'upsert') return undefined
-  const names = united(...earlier.filter(one => one.isOfApp || one.target?.name === target.name).map(namedBy))
+  const names = united(...earlier.filter(one => one.isOfApp || one.target?.name === target.name).map(fieldsNamedBy))
   return names?.length === 0 ? undefined : (names ?? true)
 }
+
+/** The fields that pending mutators have changed in the last stored base of a run. */
+const mutatedAtEndOf = (run: Run): FieldNames => mutatedIn(run.findLast(storesBase))
 
 export class Bases {
   private readonly life: Machine<Call>
@@ -69,7 +75,8 @@ export class Bases {
     await this.newBases.keep(drafts)
     this.life.dispatch({ type: 'base recorded', drafts })
   })
-  private completing: Promise<void> = Promise.resolve()
+  /** The last of the waits that `expect` has queued. */
+  private waiting: Promise<void> = Promise.resolve()
 
   constructor(life: Machine<Call>, core: Backend, host: PreviewHost, shownPreview: () => Preview | undefined) {
     this.life = life
@@ -84,7 +91,7 @@ export class Bases {
   }
 
   /** Reads and stores the base of a draft, if it needs one. */
-  keep(call: Call): void {
+  record(call: Call): void {
     if (hasBase(call.mutator) && call.edit !== undefined) this.passes.add(call)
   }
 
@@ -93,11 +100,11 @@ export class Bases {
     return this.passes.after(() => this.newBases.previewed(calls).then(unknown, unknown))
   }
 
-  /** For the drafts of release 0.3, and after a crash between a draft and its base. */
-  keepMissing(): void {
+  /** A base is missing in a draft of release 0.3, or after a crash just before it was stored. */
+  recordMissing(): void {
     for (const { drafts } of this.life.state.documents.values())
       for (const run of lastOfEachRun(drafts.all).map(last => runOf(last, drafts.all)))
-        for (const [i, base] of basesOf(run).entries()) if (base === undefined) this.keep(run[i]!)
+        for (const [i, base] of basesOf(run).entries()) if (base === undefined) this.record(run[i]!)
   }
 
   /**
@@ -106,13 +113,11 @@ export class Bases {
    */
   expect(call: Call, outbox: Pick<Outbox, 'drafts'>): Promise<void> | undefined {
     if (!hasBase(call.mutator)) return undefined
-    call.baseDueMs = this.core.clock.now() + storedMs
+    call.baseDueMs = this.core.clock.now() + storedWithinMs
     if (!needsBase(call)) return undefined
-    // In turns, so that one read of the outbox serves all drafts of a burst.
-    this.completing = this.completing
-      .then(() => (call.isDecided ? undefined : this.complete(call, outbox)))
-      .catch(unknown)
-    return this.completing
+    // One at a time, so that one read of the outbox serves all drafts of a burst.
+    this.waiting = this.waiting.then(() => (call.isDecided ? undefined : this.waitFor(call, outbox))).catch(unknown)
+    return this.waiting
   }
 
   /** Whether previews should wait for the draft's base, which another tab is about to store. */
@@ -120,8 +125,11 @@ export class Bases {
     return call.baseDueMs !== undefined && needsBase(call) && this.baseOf(call) === undefined
   }
 
-  /** Waits until `withBase` has all that the author of the draft stores. @throws As the outbox. */
-  async complete({ baseDueMs }: Call, outbox: Pick<Outbox, 'drafts'>): Promise<void> {
+  /**
+   * Waits until this tab or another has stored the draft's base. Call it before `withBase`.
+   * @throws The errors of the outbox.
+   */
+  async waitFor({ baseDueMs }: Call, outbox: Pick<Outbox, 'drafts'>): Promise<void> {
     const { clock } = this.core
     if (baseDueMs !== undefined) {
       if (baseDueMs > clock.now()) await pause(clock, baseDueMs - clock.now())
@@ -137,7 +145,7 @@ export class Bases {
 
   /** Whether the draft stores a base, or has one from the first waiting draft of its run. */
   isStored(call: Call): boolean {
-    return storesBase(call) || storesBase(this.draftsBeside(call).find(one => inSameRun(call, one)) ?? call)
+    return storesBase(call) || storesBase(this.draftsOfDocument(call).find(one => inSameRun(call, one)) ?? call)
   }
 
   /** The argument of a draft, for a receiver with a newer version. */
@@ -149,43 +157,47 @@ export class Bases {
   /** As `withBase`, for a host, which may have refused drafts that are undecided here. */
   forHost(call: Call): object {
     const { all } = this.life.state.undecided
-    const undecided = writtenBy(all.slice(0, Math.max(0, all.indexOf(call))), call)
+    const undecided = fieldsWrittenBy(all.slice(0, Math.max(0, all.indexOf(call))), call)
     return { ...this.withBase(call), ...(undecided && { undecided }) }
   }
 
-  /** For a draft that is refused. The bases of its successors may have its writes. */
-  doubt(refused: Call): Promise<void>[] {
+  /** Notes in later drafts which fields of their bases may come from this refused draft. */
+  markRefused(refused: Call): Promise<void>[] {
     const { documents, undecided } = this.life.state
+    // A mutator of the app has no target, and may have written any document.
     const drafts = refused.target === undefined ? undecided : documents.get(refused.target.name)?.drafts
     /** For each run, the last draft so far that stores its base. */
-    const origins = new Map<string | undefined, Call>()
+    const lastStoring = new Map<string | undefined, Call>()
     const changed = refused.isOfApp ? undefined : this.changedBy(refused)
     return [...(drafts?.added ?? [])].flatMap(call => {
-      if (storesBase(call)) origins.set(call.edit?.document, call)
-      const fields = refused.isOfApp ? call.edit && mutatedIn(origins.get(call.edit.document)) : changed
-      return serialOf(call) > serialOf(refused) ? this.doubtIn(call, fields) : []
+      if (storesBase(call)) lastStoring.set(call.edit?.document, call)
+      const fields = refused.isOfApp ? call.edit && mutatedIn(lastStoring.get(call.edit.document)) : changed
+      return serialOf(call) > serialOf(refused) ? this.markFields(call, fields) : []
     })
   }
 
-  /** A form that saves all its fields changes only some of them. */
+  /** The fields that a draft has changed. A form may save all fields, and change only some. */
   private changedBy(call: Call): FieldNames {
-    // A field that equals a doubted base may differ from the stored one.
+    // If the base has refused values, a field that equals it may still differ from the stored one.
     const base = call.defaults.base.refused === undefined ? this.baseOf(call) : undefined
-    return (base && changedFields(call.edit!, base, resultOf(call, base))) ?? namedBy(call)
+    return (base && changedFields(call.edit!, base, resultOf(call, base))) ?? fieldsNamedBy(call)
   }
 
   /** Notes that these fields of a draft's base may have values that were never committed. */
-  private doubtIn(call: Call, fields: FieldNames): Promise<void>[] {
+  private markFields(call: Call, fields: FieldNames): Promise<void>[] {
     const known = call.defaults.base.refused ?? []
     if (known === true || !hasBase(call.mutator)) return []
     return includesAll(known, fields) ? [] : [store(this.host, call, { refused: united(known, fields) ?? true })]
   }
 
   private baseOf(call: Call): Fields | undefined {
-    return basesOf(runUpTo(call, this.draftsBeside(call))).at(-1) ?? call.lastBase
+    return basesOf(runUpTo(call, this.draftsOfDocument(call))).at(-1) ?? call.lastBase
   }
 
-  /** For drafts that are committed or refused. Their successors were made on their results. */
+  /**
+   * Stores the results of committed or refused drafts as the bases of their successors.
+   * @param ofDocument The drafts of their document in order, including these.
+   */
   passOn(calls: readonly Call[], ofDocument: readonly Call[]): Promise<void>[] {
     this.newBases.onLeaving()
     return lastOfEachRun(calls).flatMap(call => this.passOnFrom(call, ofDocument) ?? [])
@@ -203,11 +215,11 @@ export class Bases {
     // The next draft may be made before the page reads the document again.
     if (next === undefined) last.edit!.remember(result)
     if (next === undefined || storesBase(next)) return undefined
-    return store(this.host, next, keptAs(result, mutatedIn(run.findLast(storesBase))))
+    return store(this.host, next, keptAs(result, mutatedAtEndOf(run)))
   }
 
-  /** For a draft that is withdrawn. The bases of its successors lose its change. */
-  async takeOut(call: Call, ofDocument = this.draftsBeside(call)): Promise<void> {
+  /** Computes the bases of later drafts again, without the change of this withdrawn one. */
+  async revert(call: Call, ofDocument = this.draftsOfDocument(call)): Promise<void> {
     this.newBases.onLeaving()
     const run = runOf(call, ofDocument)
     const at = run.indexOf(call)
@@ -218,13 +230,14 @@ export class Bases {
     let base = bases[at]
     for (let i = at + 1; i < run.length && base !== undefined; i++) {
       const next = run[i]!
+      const implied = resultOf(run[i - 1]!, bases[i - 1])
       // Another write lies between the two, so the change cannot be taken out of the other bases.
-      if (!edit.isSame(bases[i], resultOf(run[i - 1]!, bases[i - 1]))) {
-        saving.push(...run.slice(i).flatMap(one => this.doubtIn(one, namedBy(call))))
+      if (!edit.isSame(bases[i], implied)) {
+        saving.push(...run.slice(i).flatMap(one => this.markFields(one, fieldsNamedBy(call))))
         break
       }
       if (i === at + 1 || storesBase(next))
-        saving.push(store(this.host, next, keptAs(base, mutatedIn(run.slice(0, i + 1).findLast(storesBase)))))
+        saving.push(store(this.host, next, keptAs(base, mutatedAtEndOf(run.slice(0, i + 1)))))
       base = resultOf(next, base)
     }
     if (base !== undefined) edit.remember(base)
@@ -234,14 +247,17 @@ export class Bases {
   /** Call it after a draft was withdrawn here. Its mutator may have written any document. */
   async readAgainAfter(withdrawn: Call): Promise<void> {
     if (!withdrawn.isOfApp) return
-    if (!this.newBases.hasData || !this.newBases.isOfKnownMutator(withdrawn))
-      return void (await Promise.all(this.doubt(withdrawn)))
-    for (const call of this.life.state.undecided.all) this.keep(call)
+    if (!this.newBases.hasData || !this.newBases.isOfKnownMutator(withdrawn)) {
+      // The bases cannot be computed again here, so its writes count as refused.
+      await Promise.all(this.markRefused(withdrawn))
+      return
+    }
+    for (const call of this.life.state.undecided.all) this.record(call)
     await this.settled
   }
 
   /** The undecided drafts of this draft's document. */
-  private draftsBeside({ target }: Call): readonly Call[] {
+  private draftsOfDocument({ target }: Call): readonly Call[] {
     return (target && this.life.state.documents.get(target.name)?.drafts.all) ?? []
   }
 }
