@@ -24,10 +24,10 @@
  *   passages.br    its drafts with authors, and its devices between two rooms (`make-passages.ts`)
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers
- *   *.d.ts         the types of the package
+ *   types.br       the types of the package
  */
 import { fork } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import http from 'node:http'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -153,7 +153,7 @@ async function writeTabs(folder) {
 }
 
 async function writeCode() {
-  copyTypes()
+  writeFixture(join(target, 'types'), declarations())
   const isScript = ([name]) => name.endsWith('.js') && name !== 'worker.js'
   writeFixture(
     join(target, 'browser'),
@@ -171,18 +171,20 @@ async function nodeCode() {
   return files
 }
 
-function copyTypes() {
+function declarations() {
   const sources = Object.fromEntries([
     ...['node', 'browser', 'simulation', 'level', 'devtools'].map(entry => [entry, `${entry}/index.d.ts`]),
     ...['host', 'vite'].map(entry => [entry, `node/${entry}.d.ts`]),
     ...['react', 'vue'].map(entry => [entry, `bindings/${entry}.d.ts`]),
     ['bindings', `bindings/${readdirSync(join(dist, 'bindings')).find(name => /-.*\.d\.ts$/.test(name))}`],
   ])
+  const files = {}
   for (const [name, source] of Object.entries(sources)) {
     // The types that both bindings share are in a file with a generated name.
     const text = readFileSync(join(dist, source), 'utf8').replace(/from '\.\/.*\.js'/, "from './bindings.js'")
-    writeFileSync(join(target, `${name}.d.ts`), text)
+    files[`${name}.d.ts`] = new TextEncoder().encode(text)
   }
+  return files
 }
 
 async function makeSolo(dir) {
