@@ -7,6 +7,7 @@ import * as react from '../../integrations/bindings/react.ts'
 import { useCluster as clusterRef, useLive as liveRef, useValue as valueRef } from '../../integrations/bindings/vue.ts'
 import { open } from '../../platform/browser/page/entry.ts'
 import type { Live } from '../../src/api/types.ts'
+import { sleep } from '../support/waiting.ts'
 
 export const db = await open({ name: 'bindings', storage: 'memory', worker: false })
 
@@ -38,7 +39,7 @@ function container(): HTMLElement {
 async function until(box: HTMLElement, text: string): Promise<void> {
   for (let turn = 0; box.textContent !== text; turn++) {
     if (turn > 2000) throw new Error(`it shows "${box.textContent}", not "${text}"`)
-    await new Promise(resolve => setTimeout(resolve, 5))
+    await sleep(5)
   }
 }
 
@@ -61,7 +62,7 @@ export async function inReact(suspend: boolean): Promise<unknown> {
   await until(box, '0 none solo 1')
   const during = listenersOf(sum)
   root.unmount()
-  await new Promise(resolve => setTimeout(resolve, 20))
+  await sleep(20)
   return { onServer, during, after: listenersOf(sum) }
 }
 

@@ -4,6 +4,7 @@ import { isHarmonyError, open } from '../../platform/browser/page/entry.ts'
 import { openSharedOutbox } from '../../platform/browser/page/shared-outbox.ts'
 import type { Database, DatabaseEvent, OpenOptions, Signaling } from '../../src/api/types.ts'
 import { secret } from '../support/room-secret.ts'
+import { sleep } from '../support/waiting.ts'
 import { patchedWorker } from './patched-worker.ts'
 
 const databases: Database[] = []
@@ -170,7 +171,7 @@ export async function startAndKill(options: Omit<OpenOptions, 'worker'>, afterMs
     db => db.close(),
     () => {},
   )
-  await new Promise(resolve => setTimeout(resolve, afterMs))
+  await sleep(afterMs)
   workers.pop()?.terminate()
 }
 
@@ -217,7 +218,7 @@ export async function putUntilKilled(afterMs: number): Promise<number> {
       }
     }
   })()
-  await new Promise(resolve => setTimeout(resolve, afterMs))
+  await sleep(afterMs)
   workers.pop()?.terminate()
   await writer
   alive = false

@@ -3,7 +3,9 @@
  * `vitest`, and the test server (`page-server.ts`) serves this module instead. `expect` is vitest's
  * own.
  */
+
 import { chai, GLOBAL_EXPECT, JestAsymmetricMatchers, JestChaiExpect, JestExtend, setState } from '@vitest/expect'
+import { sleep } from '../support/waiting.ts'
 
 interface Case {
   readonly name: string
@@ -76,7 +78,7 @@ function poll(read: () => unknown): Record<string, (...args: unknown[]) => Promi
               return
             } catch (error) {
               if (performance.now() > untilMs) throw error
-              await new Promise(resolve => setTimeout(resolve, pollEveryMs))
+              await sleep(pollEveryMs)
             }
           }
         },

@@ -19,6 +19,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/api/types.ts'
 import { deadlockPolicies as policies } from '../../src/locks/lock-kinds.ts'
+import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf, levels, numberOf } from './transaction-anomalies.ts'
 
@@ -174,7 +175,7 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
         ['abort', async tx => expect(() => tx.abort('enough')).toThrow()],
         ['dispose', tx => tx[Symbol.asyncDispose]() as Promise<void>],
         ['a bad write', async tx => expect(() => tx.put('b', undefined)).toThrow()],
-        ['its time', () => new Promise(resolve => setTimeout(resolve, 60))],
+        ['its time', () => sleep(60)],
       ]
       for (const [how, end] of ends) {
         const tx = await db.begin(how === 'its time' ? { timeoutMs: 40 } : {})

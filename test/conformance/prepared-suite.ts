@@ -19,6 +19,7 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, Isolation, OpenTransaction, Prepared, WatchBatch } from '../../src/api/types.ts'
+import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { codeOf, keysIn, numberOf } from './transaction-anomalies.ts'
 
@@ -108,7 +109,7 @@ export function preparedSuite(name: string, open: Opening, decides?: 'this' | 'a
       const db = await fresh({ n: 1 })
       const { id } = await prepared(db, async tx => tx.put('n', (await numberOf(tx, 'n')) + 10))
       const adding = db.transaction(async tx => tx.put('n', (await numberOf(tx, 'n')) + 1), { retries: 1000 })
-      await new Promise(resolve => setTimeout(resolve, 60))
+      await sleep(60)
       await db.prepared.commit(id)
       await adding
       expect(await db.get('n')).toBe(12)

@@ -6,6 +6,7 @@
  */
 import { equalBytes } from '../../src/base/bytes.ts'
 import { crc32c } from '../../src/base/checksum.ts'
+import { sleep } from '../support/waiting.ts'
 
 export interface Rule<Harness> {
   /** Of `src/platform.ts`: LOG1, PAGE2, END4… Several rules may check one id. */
@@ -90,7 +91,7 @@ export async function pollUntil(condition: () => boolean, what: string, timeoutM
   const endMs = performance.now() + timeoutMs
   while (!condition()) {
     if (performance.now() > endMs) throw new RuleBroken(`did not happen within ${timeoutMs} ms: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 1))
+    await sleep(1)
   }
 }
 

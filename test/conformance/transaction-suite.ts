@@ -20,6 +20,7 @@ import fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { OpenTransaction, Transaction } from '../../src/api/types.ts'
 import type { ErrorCode } from '../../src/base/errors.ts'
+import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
 import { anomalies, codeOf, keysIn, levels, numberOf } from './transaction-anomalies.ts'
 
@@ -364,7 +365,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       expect(() => late!.put('a', 3)).toThrowError(expect.objectContaining({ code: 'TIMEOUT' }))
       const tx = await db.begin({ timeoutMs: 40 })
       tx.put('a', 4)
-      await new Promise(resolve => setTimeout(resolve, 120))
+      await sleep(120)
       expect(await codeOf(tx.commit())).toBe('TIMEOUT')
       expect(await db.get('a')).toBe(1)
     })

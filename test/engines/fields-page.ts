@@ -1,5 +1,6 @@
 /** Runs in the page: one input over a document, and a typist who edits as the keyboard does. */
 import { open } from '../../platform/browser/page/entry.ts'
+import { sleep } from '../support/waiting.ts'
 import { collections, mutators } from './fields-app.ts'
 import type * as Views from './fields-views.ts'
 
@@ -66,6 +67,6 @@ export async function type(keys: string, pauseMs = 70): Promise<void> {
   for (const key of keys) {
     const isDone = key === '\b' ? document.execCommand('delete') : document.execCommand('insertText', false, key)
     if (!isDone) throw new Error(`the input has not taken ${JSON.stringify(key)}`)
-    await new Promise(resolve => setTimeout(resolve, pauseMs))
+    await sleep(pauseMs)
   }
 }

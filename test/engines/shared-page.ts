@@ -3,6 +3,7 @@ import { deleteDatabase, isHarmonyError, listDatabases, openDatabase } from '../
 import type { DatabaseEvent, Mutator, OpenOptions } from '../../src/api/types.ts'
 import { protocolVersion } from '../../src/rpc/protocol.ts'
 import { patchedWorker } from '../browser/patched-worker.ts'
+import { sleep } from '../support/waiting.ts'
 
 export interface Setup extends Pick<OpenOptions, 'storage' | 'cluster' | 'tabs'> {
   readonly name?: string
@@ -142,7 +143,7 @@ export async function holdDraft(): Promise<void> {
   })
   const before = atGate
   await keepDraft()
-  while (atGate === before) await new Promise(resolve => setTimeout(resolve, 10))
+  while (atGate === before) await sleep(10)
 }
 let releaseGate = (): void => {}
 export const releaseDraft = (): void => releaseGate()
@@ -181,7 +182,7 @@ export function startCallers(label: string): void {
         )
         work.acknowledged[caller]!++
         // A client's attempt takes longer than the holder's, and wins only if that one leaves gaps.
-        if (caller === 0) await new Promise(resolve => setTimeout(resolve, Math.random() * 500))
+        if (caller === 0) await sleep(Math.random() * 500)
       } catch (error) {
         return void work.errors.push(shown(error))
       }
@@ -297,6 +298,6 @@ export async function deleteAmidRequest(): Promise<string[]> {
   const opened = outcomeOf(() => openDatabase({ name: 'notes', worker }))
   await new Promise(resolve => channel.addEventListener('message', resolve))
   channel.close()
-  await new Promise(resolve => setTimeout(resolve, 100))
+  await sleep(100)
   return Promise.all([opened, tryDelete()])
 }

@@ -20,6 +20,7 @@ import { CompactAnswers } from '../../src/sync/server/compact-answers.ts'
 import { MessageMemory } from '../../src/sync/server/fair/message-memory.ts'
 import { UploadReceiver } from '../../src/sync/server/upload-receiver.ts'
 import { compactHostMessages, compactRequests } from '../golden/guests/samples.ts'
+import { nextTurn } from '../support/waiting.ts'
 
 const random = seededRandom(process.env['SEED'] ?? 'member transfers')
 
@@ -135,7 +136,7 @@ describe('PART4 a host runs nothing of', () => {
       receiver.receive({ ...head, type: 'upload', manifest: encodeManifest(partsOf(new Uint8Array(bytes))) })
     const part = (byte: number) => receiver.receive({ ...head, type: 'part', payload: Uint8Array.of(0, byte) })
     expect([part(0), begin(100_001), begin(1), begin(1)]).toEqual([false, false, true, false])
-    await new Promise(setImmediate)
+    await nextTurn()
     expect([part(1), seen.writes]).toEqual([false, []])
   })
 })

@@ -10,6 +10,7 @@ import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest
 import { WebSocket, WebSocketServer } from 'ws'
 import { open, startSignalingServer } from '../../platform/node/entry.ts'
 import { secret } from '../support/room-secret.ts'
+import { sleep } from '../support/waiting.ts'
 import {
   type Bundle,
   bundle,
@@ -64,7 +65,7 @@ async function statusOf(name: string, wanted: (status: Status) => boolean): Prom
     const status = out === '' ? undefined : (JSON.parse(out) as Status)
     if (status !== undefined && wanted(status)) return status
     if (performance.now() > deadline) throw new Error(`${name} did not come to that: ${out}${err}`)
-    await new Promise(resolve => setTimeout(resolve, 250))
+    await sleep(250)
   }
 }
 

@@ -11,6 +11,7 @@ import { CrashFiles, CrashSystem } from '../conformance/crash-files.ts'
 import { makeScript, writesIn } from '../simulation/crash-script.ts'
 import { patiently } from '../support/patiently.ts'
 import { isDeep, seedsOf } from '../support/seeds.ts'
+import { sleep } from '../support/waiting.ts'
 import { type Bundle, bundle, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 import { checkStore, openLocal, stateIn, writeScript } from './local-kit.ts'
 
@@ -65,7 +66,7 @@ describe('kill -9', () => {
             const until = writes + random.between(1, 150)
             await child.line(line => (line === 'done' || Number(line) >= until ? true : undefined), `write ${until}`)
             // At a random moment of its work.
-            await new Promise(resolve => setTimeout(resolve, random.below(10)))
+            await sleep(random.below(10))
             child.process.kill('SIGKILL')
             await child.ended()
             if (!child.lines.includes('done')) kills++

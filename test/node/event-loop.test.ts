@@ -5,6 +5,7 @@
  */
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Database, generateSecret, isHarmonyError, open } from '../../platform/node/entry.ts'
+import { sleep } from '../support/waiting.ts'
 
 const callsMax = 2_000_000
 let db: Database
@@ -85,7 +86,7 @@ test('a loop of refused calls lets the peer find its room again', async () => {
   const starving: string[] = []
   for (const [name, call] of refused) {
     if (!(await letsTimerRun(() => expectRefusal(call), 50_000))) starving.push(name)
-    await new Promise(resolve => setTimeout(resolve, 5))
+    await sleep(5)
   }
   await lost.close()
   expect(starving).toEqual([])

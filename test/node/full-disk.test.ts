@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { seededRandom } from '../../src/base/random.ts'
 import { CrashFiles } from '../conformance/crash-files.ts'
+import { nextTurn } from '../support/waiting.ts'
 import { type TemporaryFolder, temporaryFolder } from './cli-kit.ts'
 import { openLocal } from './local-kit.ts'
 
@@ -28,7 +29,7 @@ test('local reads go on while the peer is replaced, whatever they read', async (
     let reads = 0
     for (; isFull; reads++) {
       expect(await read()).toBe('value')
-      await new Promise(resolve => setImmediate(resolve))
+      await nextTurn()
     }
     return reads
   })

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { collection, defineRules } from '../../platform/node/entry.ts'
 import { open } from '../../platform/node/open.ts'
 import type { Database, Transaction } from '../../src/api/types.ts'
+import { sleep } from '../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -115,7 +116,7 @@ describe('calls of guests', () => {
     db.mutate.book({ seat: 1 })
     await shown
     const before = runs
-    await new Promise(resolve => setTimeout(resolve, 1000))
+    await sleep(1000)
     expect(runs - before).toBeLessThanOrEqual(1)
   })
 
@@ -153,7 +154,7 @@ describe('calls of guests', () => {
     expect(host.reports).toEqual([expect.objectContaining({ cause: expect.any(TypeError) })])
     await expect(db.mutate.other().committed).rejects.toThrow('no function "other"')
     const draft = db.mutate.late()
-    while (host.reports.length < 2) await new Promise(resolve => setTimeout(resolve, 10))
+    while (host.reports.length < 2) await sleep(10)
     expect(String(host.reports[1])).toContain('the function "late" has taken longer than 50 ms (limit ruleMs)')
     // It may work later, for example on a host that has less to do.
     expect(draft.state).not.toBe('refused')

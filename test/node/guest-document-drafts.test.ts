@@ -7,6 +7,7 @@ import { z } from 'zod'
 import { open } from '../../platform/node/entry.ts'
 import { collection, type Database, type Draft, defineRules } from '../../src/index.ts'
 import { slowFile } from '../conformance/ways/blobs.ts'
+import { sleep } from '../support/waiting.ts'
 import { authenticate, startHosted } from './hosted-kit.ts'
 
 const notes = collection({
@@ -116,7 +117,7 @@ test('BLOB4 a photo that is written just before close arrives, as a text does', 
   await using hosted = await startHosted(defineRules({ version: 1, authenticate, access: () => 'member' }))
   await hosted.host.rooms.create('app')
   const db = await hosted.guest('app', { token: 'good:ada' })
-  const photo = slowFile('photo', () => new Promise(resolve => setTimeout(resolve, 5)))
+  const photo = slowFile('photo', () => sleep(5))
   const writes = Promise.allSettled([db.put('photo', photo), db.put('text', 'behind it')])
   await db.close()
   await writes

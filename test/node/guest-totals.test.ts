@@ -14,6 +14,7 @@ import { spaceRefOf } from '../../src/database/space-ref.ts'
 import type { ReadScope } from '../../src/sync/rules/rules.ts'
 import { buildOf } from '../released/builds.ts'
 import { openLoneCore } from '../support/lone-core.ts'
+import { resultOrCode } from '../support/outcomes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), user: z.string(), price: z.number().default(1) })
@@ -65,8 +66,6 @@ async function start(scope: ReadScope) {
   return { member, db, guest: db.collections.bookings }
 }
 
-const outcome = (call: Promise<unknown>) => call.catch((error: { code: string }) => error.code)
-
 it('a guest reads a total that the rules open, live, and none of its documents', async () => {
   const { member, guest } = await start({ bookings: { totals: { taken: true, revenue: ['talk'] } } })
   const taken = guest.liveTotal('taken', ['gig'])
@@ -84,7 +83,7 @@ it('a guest reads a total that the rules open, live, and none of its documents',
     guest.total('spent', ['gig', 'me']),
     guest.find({ index: 'taken', eq: ['gig'] }),
   ]
-  expect(await Promise.all(reads.map(outcome))).toEqual([0, ...Array(4).fill('FORBIDDEN')])
+  expect(await Promise.all(reads.map(resultOrCode))).toEqual([0, ...Array(4).fill('FORBIDDEN')])
 })
 
 it('a guest reads the groups whose documents it may all read, and cannot list groups or entries', async () => {
@@ -95,7 +94,7 @@ it('a guest reads the groups whose documents it may all read, and cannot list gr
     guest.total('spent', ['gig', 'ada']),
     guest.total('revenue', ['gig']),
   ]
-  expect(await Promise.all(reads.map(outcome))).toEqual([3, 'FORBIDDEN', 'FORBIDDEN'])
+  expect(await Promise.all(reads.map(resultOrCode))).toEqual([3, 'FORBIDDEN', 'FORBIDDEN'])
 
   const { core } = spaceRefOf(db)
   // After the collection and its two indexes.
@@ -109,7 +108,7 @@ it('a guest reads the groups whose documents it may all read, and cannot list gr
     async () => core.scan(page),
     async () => core.watch({ ranges: [rowsOf(taken)], since: undefined, timeoutMs: 5000 }),
   ]
-  expect(await Promise.all(raw.map(read => outcome(read())))).toEqual([1, ...Array(3).fill('FORBIDDEN')])
+  expect(await Promise.all(raw.map(read => resultOrCode(read())))).toEqual([1, ...Array(3).fill('FORBIDDEN')])
 })
 
 it('SUM8 a refusal names only a group that the guest has sent, or may read', async () => {
@@ -173,8 +172,8 @@ it.each([
   await host.db.import(file, { replace: true })
   await expect.poll(() => writes.mock.calls.some(([{ additions }]) => additions), { timeout: 20_000 }).toBe(true)
   const guest = (await host.guest({}, collections)).collections.bookings
-  expect(await outcome(guest.total('taken', ['gig']))).toBe(expected)
-  const inserts = [2, 3].map(id => outcome(guest.insert({ id, event: 'gig', user: 'me' }).then(() => 'ok')))
+  expect(await resultOrCode(guest.total('taken', ['gig']))).toBe(expected)
+  const inserts = [2, 3].map(id => resultOrCode(guest.insert({ id, event: 'gig', user: 'me' }).then(() => 'ok')))
   release()
   expect((await Promise.all(inserts)).sort()).toEqual(['BOUND', 'ok'])
   expect(await guest.total('taken', ['gig'])).toBe(2)

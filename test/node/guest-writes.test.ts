@@ -14,6 +14,7 @@ import { errorAnswer, ForGuest } from '../../src/sync/protocol/errors.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { usedKeyRows, visitorRows } from '../../src/sync/server/guest-rows.ts'
 import { OldRows } from '../../src/sync/server/old-rows.ts'
+import { sleep } from '../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { issuer, newSigner } from './login-kit.ts'
 
@@ -75,7 +76,7 @@ describe('writes of guests', () => {
       version: 1,
       read: async (who, state) => {
         const boards = (await state.get<string[]>(['boards of', who.id])) ?? []
-        await new Promise(resolve => setTimeout(resolve, 20))
+        await sleep(20)
         return boards.map(board => ['board', board])
       },
       write: { boards: { prefix: ['boards of'], allow: (who, { key }) => key[1] === who.id } },

@@ -6,6 +6,7 @@ import type { Live } from '../../src/api/types.ts'
 import { encodeGuestKey } from '../../src/mesh/guest-key.ts'
 import { parseGuestAddress } from '../../src/sync/protocol/guest-address.ts'
 import { secret } from '../support/room-secret.ts'
+import { sleep } from '../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -209,7 +210,7 @@ describe('a rule that reads the database', () => {
       last.subscribe(value => value === 'new' && resolve())
     })
     await last.ready
-    await new Promise(resolve => setTimeout(resolve, 1000))
+    await sleep(1000)
     expect(runs).toBe(1)
     await host.db.put(boards.at(-1)!, 'new')
     await shown

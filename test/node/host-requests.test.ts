@@ -5,11 +5,12 @@ import type { AddressInfo } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
 import { defineRules, generateSecret, openDatabase, type Transaction } from '../../platform/node/entry.ts'
 import { createHost } from '../../platform/node/hosting/entry.ts'
+import { sleep } from '../support/waiting.ts'
 import { temporaryFolder } from './cli-kit.ts'
 
 it('counts each request once, by its kind and outcome, in a histogram', async () => {
   const folder = temporaryFolder()
-  const slow = () => new Promise<void>(resolve => setTimeout(resolve, 30))
+  const slow = () => sleep(30)
   const rules = defineRules({ version: 1, read: () => [['open']], calls: { slow } })
   const host = await createHost({ dir: folder.in('rooms'), key: generateSecret(), rules })
   const server = http.createServer().listen(0, '127.0.0.1')

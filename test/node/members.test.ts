@@ -13,6 +13,7 @@ import { collection } from '../../src/collections/define.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
 import { patiently } from '../support/patiently.ts'
 import { secret } from '../support/room-secret.ts'
+import { sleep } from '../support/waiting.ts'
 import { runHere } from './cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -227,7 +228,7 @@ describe('REPL3 another user of the device', () => {
     const waiting = enter('bob').finally(() => {
       isOpen = true
     })
-    await new Promise(resolve => setTimeout(resolve, 200))
+    await sleep(200)
     expect(isOpen).toBe(false)
     await host.restart()
     const bob = await waiting
@@ -334,7 +335,7 @@ describe('USER3 a user who is removed', () => {
   it('gets each commit before that one, and none after it, also after a restart', async () => {
     await start({
       async access(who, read) {
-        await new Promise(resolve => setTimeout(resolve, 20))
+        await sleep(20)
         return rules.access!(who, read)
       },
     })

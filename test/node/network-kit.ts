@@ -15,6 +15,7 @@ import type {
   Random,
   Transport,
 } from '../../src/platform.ts'
+import { sleep } from '../support/waiting.ts'
 
 export const clock: Clock = {
   now: () => performance.now(),
@@ -37,7 +38,7 @@ export async function until(condition: () => boolean, what: string, timeoutMs = 
   const end = performance.now() + timeoutMs
   while (!condition()) {
     if (performance.now() > end) throw new Error(`did not happen within ${timeoutMs} ms: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 5))
+    await sleep(5)
   }
 }
 

@@ -7,6 +7,7 @@ import { bindAddressNeeded, keptCount, nodeDataChannel } from '../../platform/no
 import { createNodeTransport } from '../../platform/node/rtc/transport.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
 import type { Transport } from '../../src/platform.ts'
+import { sleep } from '../support/waiting.ts'
 import { application, clock, emptySide, eventsOf, idA, idB, linked, listenTo, type Side, until } from './network-kit.ts'
 
 const transports: Transport[] = []
@@ -148,7 +149,7 @@ describe('Node to Node', () => {
     left.endpoint!.send('consensus', Buffer.from('bird'))
     left.endpoint!.send('bulk', Buffer.from('go'))
     await until(() => left.endpoint!.bufferedBytes('bulk') === 0, 'sent')
-    await new Promise(resolve => setTimeout(resolve, 100))
+    await sleep(100)
     left.endpoint!.close('done')
     await until(() => keptCount() === 0, 'both sides closed')
     expect(right.closed).toEqual([])
@@ -210,7 +211,7 @@ describe('attempts', () => {
     connection.close()
     connection.close()
     await until(() => keptCount() === 0, 'released')
-    await new Promise(resolve => setTimeout(resolve, 200))
+    await sleep(200)
     expect(side.failed).toEqual([])
   })
 
@@ -345,7 +346,7 @@ describe('adopt', () => {
         true,
         eventsOf(a, () => {}),
       )
-      await new Promise(resolve => setTimeout(resolve, lateMs))
+      await sleep(lateMs)
       transport().adopt(
         pcB,
         false,

@@ -7,6 +7,7 @@ import { seededRandom } from '../../src/base/random.ts'
 import { buildOf } from '../released/builds.ts'
 import { secret } from '../support/room-secret.ts'
 import { firstSeed, isDeep } from '../support/seeds.ts'
+import { sleep } from '../support/waiting.ts'
 import { bundle, eventOf, startServe, type TemporaryFolder, temporaryFolder, Watched } from './cli-kit.ts'
 
 let folder: TemporaryFolder
@@ -220,7 +221,7 @@ test.runIf(isDeep)(
         const phone = new Watched(script, [phoneIn.storage.dir, link])
         const awaited = life < 8 ? /waiting|adding|done/ : /adding|done/
         await phone.line(line => awaited.test(line) || undefined, 'the merge')
-        await new Promise(resolve => setTimeout(resolve, random.below(life < 4 ? 60 : 300)))
+        await sleep(random.below(life < 4 ? 60 : 300))
         await phone.stop('SIGKILL')
         isDone = phone.lines.includes('done')
         if (!isDone) kills++

@@ -3,6 +3,7 @@ import net from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { frameBytesMax } from '../../platform/network/signal-wire.ts'
 import { startSignalingServer } from '../../platform/node/signaling/server.ts'
+import { sleep } from '../support/waiting.ts'
 import { idA, idB, idC, until } from './network-kit.ts'
 import { closeAll, member, open, raw, server, toClose, upgradeStatus } from './signaling-kit.ts'
 
@@ -196,7 +197,7 @@ describe('server, under attack', () => {
       const socket = net.connect(port, '127.0.0.1')
       socket.on('error', () => {})
       for (const chunk of chunks) socket.write(chunk)
-      await new Promise(resolve => setTimeout(resolve, 30))
+      await sleep(30)
       socket.destroy()
     }
     await send('garbage\r\n\r\n')

@@ -23,6 +23,7 @@ import { attachSignaling, startSignalingServer } from '../../platform/node/signa
 import { isHarmonyError } from '../../src/base/errors.ts'
 import type { PeerId } from '../../src/base/ids.ts'
 import type { Clock, Introduction, RendezvousSession } from '../../src/platform.ts'
+import { sleep } from '../support/waiting.ts'
 import { clock, emptySide, eventsOf, idA, idB, idC, random, until } from './network-kit.ts'
 import { closeAll, member, open, server, toClose, upgradeStatus } from './signaling-kit.ts'
 
@@ -118,7 +119,7 @@ describe('client', () => {
     await first.close()
     await until(() => a.states.at(-1) === 'down' && b.states.at(-1) === 'down', 'down')
     a.session.send('*', 'lost')
-    await new Promise(resolve => setTimeout(resolve, 700))
+    await sleep(700)
     const second = await server({ port: first.port })
     await open(a, b)
     expect(a.states).toEqual(['open', 'down', 'open'])
@@ -131,14 +132,14 @@ describe('client', () => {
   it('reports "down" once if the server cannot be reached, and nothing after close', async () => {
     const a = member('ws://127.0.0.1:1', 'room', idA)
     await until(() => a.states.length > 0, 'told')
-    await new Promise(resolve => setTimeout(resolve, 600))
+    await sleep(600)
     expect(a.states).toEqual(['down'])
     expect(a.reasons).toEqual(['the server cannot be reached (ws://127.0.0.1:1/signal)'])
     a.session.close()
     const running = await server()
     const b = member(running.url, 'room', idB)
     b.session.close()
-    await new Promise(resolve => setTimeout(resolve, 200))
+    await sleep(200)
     expect(b.states).toEqual([])
     expect(running.stats().connections).toBe(0)
   })

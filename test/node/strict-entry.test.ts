@@ -11,6 +11,7 @@ import { memberWarnings } from '../../src/sync/rules/member-warnings.ts'
 import { hasMembers } from '../../src/sync/rules/rules.ts'
 import { identityOf } from '../../src/sync/rules/strict/identity.ts'
 import { presentIn } from '../../src/sync/rules/strict/present-claims.ts'
+import { sleep } from '../support/waiting.ts'
 import { post, startHosted } from './hosted-kit.ts'
 
 const unauthorized = { code: 'UNAUTHORIZED' }
@@ -253,7 +254,7 @@ describe('ENTRY2 claims', () => {
     await host.rooms.create('a')
     const before = { role: 'a', iat: Date.now() / 1000 - 100 }
     await host.use('a', db => db.cluster.revoke('token:ada'))
-    await new Promise(resolve => setTimeout(resolve, 5))
+    await sleep(5)
     const as = (claims: Who['claims']) => host.use('a', () => {}, { as: { id: 'token:ada', claims } })
     await expect(hosted.guest('a', { token: tokenOf(before) })).rejects.toThrow('blocked')
     await expect(as(before)).rejects.toThrow('blocked')

@@ -2,6 +2,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules, type Rules, type Transaction, testRules } from '../../platform/node/entry.ts'
 import { testHost } from '../../platform/node/hosting/entry.ts'
+import { sleep } from '../support/waiting.ts'
 
 const day = 86_400_000
 const forbidden = { code: 'FORBIDDEN' }
@@ -21,7 +22,7 @@ describe('advance', () => {
       if (n === 1) tx.schedule('mail')
     }
     const mail = async () => {
-      await new Promise(resolve => setTimeout(resolve, 5))
+      await sleep(5)
       if (runs.push(['mail', Date.now()]) < 4) throw new Error('no answer')
     }
     await using host = await testHost({ ...open, jobs: { tick }, actions: { mail } }, { onError() {} })

@@ -11,6 +11,7 @@ import type { SharedPool } from '../../src/storage/buffer-pool/pool-memory.ts'
 import { SharedTreeReader } from '../../src/storage/threads/shared-reader.ts'
 import type { SharedSection } from '../../src/storage/threads/shared-section.ts'
 import { SharedTreeWriter } from '../../src/storage/threads/shared-writer.ts'
+import { sleep } from '../support/waiting.ts'
 import { MemorySource } from '../unit/storage/memory-source.ts'
 import { nameOf, type PlannedChange, ReaderChecks, WriterPlan } from './writers-oracle.ts'
 
@@ -134,7 +135,7 @@ export async function own(order: OwnerOrder, start: (order: ThreadOrder) => Thre
       if (keys !== model.size) failures.push(`${keys} keys were counted, ${model.size} there should be`)
       if (sections % lookEvery === 0) failures.push(...differences(tree, source, model))
       // Readers need some undisturbed time.
-      if (random.chance(0.5)) await new Promise(resolve => setTimeout(resolve, random.below(3)))
+      if (random.chance(0.5)) await sleep(random.below(3))
     }
     failures.push(...(failures.length === 0 ? differences(tree, source, model) : []))
   } catch (error) {

@@ -7,14 +7,10 @@ import { seededRandom } from '../../src/base/random.ts'
 import type { Database, HarmonyError, KeySpace, Transaction } from '../../src/index.ts'
 import type { WriteRule } from '../../src/sync/rules/rules.ts'
 import { defineRules } from '../../src/sync/rules/typed-rules.ts'
+import { codeOf } from '../support/outcomes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
-const codeOf = (call: Promise<unknown>): Promise<string> =>
-  call.then(
-    () => 'done',
-    (error: HarmonyError) => error.code,
-  )
 
 async function roomOf(seed: string) {
   const cluster = simulate(seed, { network: { delayMsMin: 20, delayMsMax: 20 } })

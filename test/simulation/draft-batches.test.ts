@@ -6,6 +6,7 @@ import type { Draft, Transaction } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { Call } from '../../src/drafts/life/call.ts'
 import { collection } from '../../src/index.ts'
+import { nextTurn } from '../support/waiting.ts'
 
 const collections = {
   cards: collection({ key: 'id', schema: z.object({ id: z.number(), n: z.number() }) }),
@@ -45,7 +46,7 @@ async function room() {
   /** Lets promises settle between events, so that only the line and the disks take time. */
   async function until(isDone: () => boolean): Promise<void> {
     while (!isDone()) {
-      await new Promise(setImmediate)
+      await nextTurn()
       await cluster.advance(1)
     }
   }

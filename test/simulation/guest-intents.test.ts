@@ -4,7 +4,6 @@ import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../platform/simulation/cluster.ts'
 import type { Database } from '../../src/api/types.ts'
 import { createDatabase } from '../../src/assembly/create-database.ts'
-import type { HarmonyError } from '../../src/base/errors.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { collection } from '../../src/collections/define.ts'
 import { collectionLayer } from '../../src/collections/layer.ts'
@@ -17,6 +16,7 @@ import { type Device, openGuestCore } from '../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../src/sync/replica/replica.ts'
 import type { Rules } from '../../src/sync/rules/rules.ts'
+import { codeOf } from '../support/outcomes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 let drawn = 0
@@ -46,11 +46,6 @@ type Role = 'guest' | 'member'
 type Allow = (who: unknown, change: { value?: z.output<typeof schema> }) => unknown
 
 const upTo = (length: number): number[] => Array.from({ length }, (_, i) => i)
-const codeOf = (call: Promise<unknown>) =>
-  call.then(
-    () => 'ok',
-    (error: HarmonyError) => error.code,
-  )
 const like = { likes: increment(1) }
 
 async function scene(role: Role, more: Partial<Rules>) {
@@ -180,12 +175,12 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       const take = () => codeOf(posts.update(0, { likes: increment(-1) }))
       const tag = (text: string) => codeOf(posts.update(0, { tags: arrayUnion(text) }))
       expect(await Promise.all([take(), take(), take(), tag('a'), tag('spam'), tag('b')])).toEqual([
-        'ok',
-        'ok',
+        'done',
+        'done',
         'VALIDATION',
-        'ok',
+        'done',
         'FORBIDDEN',
-        'ok',
+        'done',
       ])
       expect(await room.get(0)).toMatchObject({ likes: 0, tags: ['a', 'b'] })
       await expect(posts.update(0, { likes: increment(-1) })).rejects.toMatchObject({ issues: [{ path: ['likes'] }] })
@@ -193,7 +188,7 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
       const stop = new AbortController()
       const calls = [codeOf(posts.update(0, like)), codeOf(posts.update(0, like, { signal: stop.signal }))]
       stop.abort()
-      expect([await Promise.all(calls), (await room.get(0))!.likes]).toEqual([['ok', 'ABORTED'], 1])
+      expect([await Promise.all(calls), (await room.get(0))!.likes]).toEqual([['done', 'ABORTED'], 1])
     }))
 
   it('likes once, whenever its connection is cut, and once for each idempotency key', () =>
@@ -333,7 +328,7 @@ describe.each(['guest', 'member'] as const)('a %s', role => {
         await room.put({ id: 0, views: 3 })
         const { posts } = (await page('page', bounded)).collections
         const calls = [-1, -5, 10, 1].map(by => codeOf(posts.update(0, { views: increment(by) })))
-        expect([await Promise.all(calls), (await room.get(0))!.views]).toEqual([['ok', 'BOUND', 'ok', 'ok'], 13])
+        expect([await Promise.all(calls), (await room.get(0))!.views]).toEqual([['done', 'BOUND', 'done', 'done'], 13])
       },
       { collections: bounded },
     ))
@@ -398,7 +393,7 @@ it.each(['update', 'put', 'increment'] as const)('a guest types faster than its 
       calls.push(
         codeOf(way === 'put' ? posts.put({ id: 0, likes }) : posts.update(0, way === 'update' ? { likes } : like)),
       )
-    expect([new Set(await Promise.all(calls)), (await room.get(0))!.likes]).toEqual([new Set(['ok']), 160])
+    expect([new Set(await Promise.all(calls)), (await room.get(0))!.likes]).toEqual([new Set(['done']), 160])
   }),
 )
 

@@ -8,6 +8,7 @@ import { collectionLayer } from '../../src/collections/layer.ts'
 import { createLivePage } from '../../src/live/live-page.ts'
 import { CellWorld } from '../../tools/runs/hosts/cell.ts'
 import { room as roomOptions } from '../released/app.ts'
+import { codeOf } from '../support/outcomes.ts'
 import { type Build, type Device, MixedRoom, releasedBuild, thisBuild } from './mixed-builds.ts'
 import { toLatest, world } from './saved-host.ts'
 
@@ -17,11 +18,6 @@ const counted = collection({ schema, key: 'id', totals: { taken: { by: ['event']
 const searched = collection({ schema, key: 'id', indexes: { text: { words: ['text'] } } })
 const seat = (id: number, text = `seat ${id}`) => ({ id, event: 'gig', text })
 const needsLevel = { code: 'VERSION_MISMATCH', message: expect.stringContaining('needs level 2') }
-const outcome = (call: Promise<unknown>) =>
-  call.then(
-    () => 'ok',
-    (error: { code: string }) => error.code,
-  )
 
 describe('while a peer of 0.2 votes', () => {
   let released: Build
@@ -63,8 +59,8 @@ describe('while a peer of 0.2 votes', () => {
     expect([newer.status.level, events]).toMatchObject([1, [{ type: 'error', error: needsLevel }]])
     await update()
     await cluster.advance(5000)
-    const inserts = async () => [await outcome(seats.insert(seat(3))), await outcome(seats.insert(seat(4)))]
-    expect(await cluster.run(inserts)).toEqual(['ok', 'BOUND'])
+    const inserts = async () => [await codeOf(seats.insert(seat(3))), await codeOf(seats.insert(seat(4)))]
+    expect(await cluster.run(inserts)).toEqual(['done', 'BOUND'])
   })
 
   it('a search works without its index, and other indexes are built', async () => {
@@ -76,7 +72,7 @@ describe('while a peer of 0.2 votes', () => {
     await cluster.run(db.collections.seats.insert(seat(2)))
     expect(await cluster.run(db.collections.seats.find({ index: 'text', match: 'caf' }))).toMatchObject([{ id: 1 }])
     await cluster.advance(2000)
-    expect(await cluster.run(outcome(db.collections.desks.insert(seat(2, 'Café'))))).toBe('UNIQUE')
+    expect(await cluster.run(codeOf(db.collections.desks.insert(seat(2, 'Café'))))).toBe('UNIQUE')
     expect([newer.status.level, events]).toMatchObject([1, [{ type: 'error', error: needsLevel }]])
   })
 
@@ -145,8 +141,12 @@ describe('a hosted room', () => {
     const cell = await new CellWorld(1, { sleepAfterMs: 2000, rules }).start()
     const { cluster, machines } = cell
     await cluster.run(machines[0].host.rooms.create('hall'))
-    const book = (at: number, id: number) => machines[at]!.host.use('hall', db => outcome(seatsIn(db).insert(seat(id))))
-    expect((await cluster.run(Promise.all([0, 1, 2].map(at => book(at, at))))).sort()).toEqual(['BOUND', 'ok', 'ok'])
+    const book = (at: number, id: number) => machines[at]!.host.use('hall', db => codeOf(seatsIn(db).insert(seat(id))))
+    expect((await cluster.run(Promise.all([0, 1, 2].map(at => book(at, at))))).sort()).toEqual([
+      'BOUND',
+      'done',
+      'done',
+    ])
     await cell.untilAsleep()
     machines[2].crash()
     machines[2].wipe()

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { type PeerOptions, type SimulatedPeer, simulate } from '../../platform/simulation/entry.ts'
 import type { Database, DatabaseEvent } from '../../src/api/types.ts'
 import { isHarmonyError } from '../../src/base/errors.ts'
+import { sleep } from '../support/waiting.ts'
 
 const buy = (db: Database, name: string) =>
   db.transaction(async tx => {
@@ -38,7 +39,7 @@ test('a peer whose database the application has closed opens again', async () =>
 })
 
 test('work that waits for a real timer ends with an error that says so', async () => {
-  const work = new Promise(resolve => setTimeout(resolve, 10))
+  const work = sleep(10)
   await expect(simulate(1).run(work, 1000)).rejects.toThrow(/after 0 ms of virtual time: .* real timer/)
 })
 

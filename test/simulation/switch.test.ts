@@ -4,10 +4,10 @@ import { insideOf, type SimulatedPeer } from '../../platform/simulation/cluster.
 import { HarmonyError } from '../../src/base/errors.ts'
 import { randomBytes } from '../../src/base/random.ts'
 import { decodeLink } from '../../src/core-ports/link.ts'
+import { resultOrCode } from '../support/outcomes.ts'
 import { via, witnessWorld } from './witness-world.ts'
 
 const merging = { onConflict: 'merge' } as const
-const codeOf = (call: Promise<unknown>): Promise<unknown> => call.catch(error => error.code)
 
 /** The phone has all data of the laptop. */
 async function household(seed: string, witness = true) {
@@ -48,7 +48,7 @@ describe.each([true, false])('with witness: %s', witness => {
     const cancel = new AbortController()
     const { clusterId } = phone.db.cluster.status()
     cluster.shape('phone', { bytesPerMs: 30 })
-    const joining = codeOf(phone.db.cluster.join(w.next, { signal: cancel.signal }))
+    const joining = resultOrCode(phone.db.cluster.join(w.next, { signal: cancel.signal }))
     await w.wait(() => phone.db.cluster.status().clusterId !== clusterId)
     cluster.isolate('phone')
     return { ...w, cancel, joining }
@@ -57,7 +57,7 @@ describe.each([true, false])('with witness: %s', witness => {
   test.each([{ timeoutMs: 2000 }, {}])('SWITCH2 a switch that finds no room keeps the old link: %j', async options => {
     const { phone, run, cluster, next, ...w } = await moved('offline')
     cluster.isolate('phone')
-    expect(await run(codeOf(phone.db.cluster.join(next, options)))).toBe('TIMEOUT')
+    expect(await run(resultOrCode(phone.db.cluster.join(next, options)))).toBe('TIMEOUT')
     for (const _ of ['at once', 'after a restart']) {
       await w.until(phone, { witness: 'moved', room: decodeLink(w.link).room })
       expect(await w.keysOf(phone)).toBe('note,photo')
@@ -73,7 +73,7 @@ describe.each([true, false])('with witness: %s', witness => {
   test('SWITCH2 a device whose switch has failed can move the room itself', async () => {
     const { phone, run, cluster, next, ...w } = await moved('own move')
     cluster.isolate('phone')
-    await run(codeOf(phone.db.cluster.join(next, { timeoutMs: 2000 })))
+    await run(resultOrCode(phone.db.cluster.join(next, { timeoutMs: 2000 })))
     cluster.heal()
     await cluster.advance(1000)
     await run(phone.db.cluster.move({ force: true }))
@@ -87,7 +87,7 @@ describe.each([true, false])('with witness: %s', witness => {
     await cluster.advance(witness ? 500 : 8000)
     cluster.isolate('tablet')
     const next = await run(tablet.db.cluster.move({ force: true }))
-    expect(await run(codeOf(phone.db.cluster.join(next, { timeoutMs: 2000 })))).toBe('TIMEOUT')
+    expect(await run(resultOrCode(phone.db.cluster.join(next, { timeoutMs: 2000 })))).toBe('TIMEOUT')
     await w.until(phone, { health: 'ok', room: decodeLink(w.link).room })
     await run(phone.db.put('still', 1))
     expect(await run(laptop.db.get('still'))).toBe(1)
@@ -102,7 +102,7 @@ describe.each([true, false])('with witness: %s', witness => {
       for (const _ of ['at once', 'after a restart']) {
         await cluster.advance(1000)
         expect(await w.keysOf(phone)).toBe('note,photo')
-        expect(await run(codeOf(phone.db.get('note')))).toMatch(/NO_QUORUM|TIMEOUT/)
+        expect(await run(resultOrCode(phone.db.get('note')))).toMatch(/NO_QUORUM|TIMEOUT/)
         expect(phone.db.cluster.status()).toMatchObject({ merge: 'waiting', room: decodeLink(w.next).room })
         if (how === 'is cancelled') await w.reopen(phone)
       }
@@ -120,7 +120,7 @@ describe.each([true, false])('with witness: %s', witness => {
     await cluster.advance(1000)
     await w.reopen(phone)
     expect(await w.keysOf(phone)).toMatch(/^note,photo/)
-    expect(await run(codeOf(phone.db.get('note')))).toMatch(/milk|NOT_MEMBER/)
+    expect(await run(resultOrCode(phone.db.get('note')))).toMatch(/milk|NOT_MEMBER/)
     cluster.shape('phone', {})
     cluster.heal()
     const other = then === 'returns' ? w.laptop : await w.open('other')
@@ -129,7 +129,7 @@ describe.each([true, false])('with witness: %s', witness => {
     else {
       await run(other.db.put('own', 1))
       const link = await run(other.db.cluster.share({ via }))
-      expect(await run(codeOf(phone.db.cluster.join(link)))).toBe('ROOM_CONFLICT')
+      expect(await run(resultOrCode(phone.db.cluster.join(link)))).toBe('ROOM_CONFLICT')
       await run(phone.db.cluster.join(link, merging))
     }
     await cluster.advance(2000)
@@ -189,7 +189,7 @@ describe.each([true, false])('with witness: %s', witness => {
     await run(Promise.all([phone.db.delete('photo'), phone.db.put('note', 'tea')]))
     await run(phone.db.batch(Array.from({ length: 3000 }, (_, n) => ({ type: 'put', key: ['list', n], value: n }))))
     await run(phone.db.cluster.leave())
-    void codeOf(phone.db.cluster.join(link, merging))
+    void resultOrCode(phone.db.cluster.join(link, merging))
     await w.until(phone, { merge: 'adding', health: 'ok' })
     if (fate === 'leaves') await run(laptop.db.cluster.leave())
     else {
@@ -208,12 +208,12 @@ describe.each([true, false])('with witness: %s', witness => {
     const tablet = await w.open('tablet')
     await run(tablet.db.put('own', 1))
     cluster.isolate('tablet')
-    void codeOf(tablet.db.cluster.join(link, merging))
+    void resultOrCode(tablet.db.cluster.join(link, merging))
     await cluster.advance(500)
     await w.reopen(tablet)
     await cluster.advance(500)
     const cancel = new AbortController()
-    const joining = codeOf(tablet.db.cluster.join(next, { timeoutMs: 2000, signal: cancel.signal }))
+    const joining = resultOrCode(tablet.db.cluster.join(next, { timeoutMs: 2000, signal: cancel.signal }))
     await cluster.advance(500)
     if (ending === 'is cancelled') cancel.abort()
     expect(await run(joining)).toBe(ending === 'is cancelled' ? 'ABORTED' : 'TIMEOUT')
@@ -236,7 +236,7 @@ describe.each([true, false])('with witness: %s', witness => {
     await run(Promise.all([friend.db.delete('photo'), friend.db.put('note', 'tea'), friend.db.put('hers', 1)]))
     await run(laptop.db.delete('gone'))
     await run(friend.db.cluster.join(link))
-    expect(await run(codeOf(friend.db.cluster.join(link, merging)))).toBe('VALIDATION')
+    expect(await run(resultOrCode(friend.db.cluster.join(link, merging)))).toBe('VALIDATION')
     await run(friend.db.cluster.leave())
     // The witness is enough.
     if (witness) laptop.crash()
@@ -270,10 +270,10 @@ async function robbed(seed: string) {
 
 test.each(['its call', 'a restart'])('SEAL7 the epochs refuse a switch with reused numbers, after %s', async how => {
   const { laptop, phone, run, cluster, next, ...w } = await robbed('reused')
-  if (how === 'its call') expect(await run(codeOf(phone.db.cluster.join(next)))).toBe('ROOM_CONFLICT')
+  if (how === 'its call') expect(await run(resultOrCode(phone.db.cluster.join(next)))).toBe('ROOM_CONFLICT')
   else {
     cluster.isolate('phone')
-    void codeOf(phone.db.cluster.join(next))
+    void resultOrCode(phone.db.cluster.join(next))
     await cluster.advance(1000)
     await w.reopen(phone)
     cluster.heal()

@@ -1,5 +1,6 @@
 /** Additions, alike over every way in. The rules are in `src/raft-group/additions/`. */
 import { expect } from 'vitest'
+import { codeOf, resultOrError } from '../../support/outcomes.ts'
 import { eventually, type Way } from './ways.ts'
 
 const [a, b, note] = [
@@ -9,12 +10,6 @@ const [a, b, note] = [
 ] as const
 
 const bound = { code: 'BOUND', retryable: false, maybeCommitted: false }
-const failure = (call: Promise<unknown>): Promise<unknown> => call.catch((error: unknown) => error)
-const codeOf = (call: Promise<unknown>): Promise<unknown> =>
-  call.then(
-    () => 'done',
-    (error: { code: string }) => error.code,
-  )
 
 export const additionRules: readonly { title: string; needs?: 'drafts'; run(way: Way): Promise<void> }[] = [
   {
@@ -25,8 +20,8 @@ export const additionRules: readonly { title: string; needs?: 'drafts'; run(way:
       expect(first).toEqual({ value: 5, version: first.version })
       expect(await db.add(a, -9, { min: 0, idempotencyKey: 'first' })).toEqual(first)
       const message = expect.stringMatching(/"k", "a".*min of 0/)
-      expect(await failure(db.add(a, -6, { min: 0 }))).toMatchObject({ ...bound, message })
-      expect(await failure(db.add(a, 1, { max: 5 }))).toMatchObject(bound)
+      expect(await resultOrError(db.add(a, -6, { min: 0 }))).toMatchObject({ ...bound, message })
+      expect(await resultOrError(db.add(a, 1, { max: 5 }))).toMatchObject(bound)
       expect(await codeOf(db.add(a, -6, { min: 0, ifVersion: null }))).toBe('CONFLICT')
       expect((await db.add(a, 1, { min: 10, ifVersion: first.version })).value).toBe(6)
       expect((await db.add(a, -1, { max: 2 })).value).toBe(5)
@@ -67,12 +62,12 @@ export const additionRules: readonly { title: string; needs?: 'drafts'; run(way:
         { type: 'add', key: a, delta: -3, min: 0 },
         { type: 'add', key: a, delta: 3 },
       ])
-      expect(await failure(crossing)).toMatchObject({ ...bound, message: expect.stringContaining('"a"') })
+      expect(await resultOrError(crossing)).toMatchObject({ ...bound, message: expect.stringContaining('"a"') })
       const afterPut = db.transaction(tx => {
         tx.put(note, 1)
         tx.add(note, 1, { max: 1 })
       })
-      expect(await failure(afterPut)).toMatchObject(bound)
+      expect(await resultOrError(afterPut)).toMatchObject(bound)
       expect(await db.getMany([a, b, note])).toEqual([2, 11, undefined])
 
       // Only a transaction that reads the number runs again, at both of these levels.

@@ -4,10 +4,9 @@ import { tracer } from '../../../integrations/devtools/source/live-queries.ts'
 import { insideOf } from '../../../integrations/devtools/source/place.ts'
 import { sourceOf } from '../../../integrations/devtools/source/source.ts'
 import type { Database } from '../../../src/api/types.ts'
+import { resultOrError } from '../../support/outcomes.ts'
 import { mine, owner, taskOf } from './app.ts'
 import { eventually, lacksOf, type Way } from './ways.ts'
-
-const failure = (call: Promise<unknown>): Promise<unknown> => call.catch((error: unknown) => error)
 
 export async function throughDevtools(way: Way): Promise<void> {
   const { db, elsewhere } = way
@@ -32,16 +31,16 @@ export async function throughDevtools(way: Way): Promise<void> {
     expect(top).toMatchObject({ rows: [{ id: '"b"' }], plan: { index: 'byOwner', sorts: false } })
     const rest = await source.documents({ ...at, query: ordered, rows: 1, after: top.next })
     expect(rest).toMatchObject({ rows: [{ id: '"c"' }], next: undefined })
-    const all = await failure(source.countDocuments({ ...at, query: '' }))
+    const all = await resultOrError(source.countDocuments({ ...at, query: '' }))
     if ('all documents' in lacksOf(way)) expect(all).toMatchObject({ code: 'FORBIDDEN' })
     else expect(all).toBe(3)
 
     const opened = await source.openDocument({ ...at, id: '"a"' })
     const save = (rank: string) => source.saveDocument({ ...at, opened, text: opened.text.replace(': 2', `: ${rank}`) })
-    expect(await failure(save('"high"'))).toMatchObject({ code: 'VALIDATION', issues: [{ path: ['rank'] }] })
+    expect(await resultOrError(save('"high"'))).toMatchObject({ code: 'VALIDATION', issues: [{ path: ['rank'] }] })
     await save('-1')
     expect((await elsewhere.collections.tasks.find(mine)).map(({ id }) => id)).toEqual(['a', 'c', 'b'])
-    expect(await failure(save('7'))).toMatchObject({ code: 'CONFLICT' })
+    expect(await resultOrError(save('7'))).toMatchObject({ code: 'CONFLICT' })
 
     await source.saveDocument({ ...at, text: JSON.stringify(taskOf('d', 9)) })
     await eventually(way, () => expect(live.current?.length).toBe(4))

@@ -1,14 +1,9 @@
 /** Totals over every way in. Guests with narrow rights read `stock` without its documents. */
 import { expect } from 'vitest'
 import { seededRandom } from '../../../src/base/random.ts'
+import { codeOf } from '../../support/outcomes.ts'
 import { type Line, lineOf, owner } from './app.ts'
 import { eventually, type Way } from './ways.ts'
-
-const outcome = (call: Promise<unknown>): Promise<unknown> =>
-  call.then(
-    () => 'ok',
-    (error: { code: string }) => error.code,
-  )
 
 export const totalRules = [
   {
@@ -20,14 +15,14 @@ export const totalRules = [
           retries: 0,
         }),
       )
-      const outcomes = await Promise.all(calls.map(outcome))
-      expect(outcomes.sort()).toEqual([...Array(3).fill('BOUND'), ...Array(9).fill('ok')])
+      const outcomes = await Promise.all(calls.map(codeOf))
+      expect(outcomes.sort()).toEqual([...Array(3).fill('BOUND'), ...Array(9).fill('done')])
       await expect(db.collections.lines.insert(lineOf('last', 'lamp', 1))).rejects.toMatchObject({
         code: 'BOUND',
         retryable: false,
         message: expect.stringContaining('the total "stock" of "lines" for ["lamp"]'),
       })
-      expect(await outcome(db.collections.lines.insert(lineOf('first', 'lamp', 1)))).toBe('EXISTS')
+      expect(await codeOf(db.collections.lines.insert(lineOf('first', 'lamp', 1)))).toBe('EXISTS')
       expect(await db.collections.lines.total('stock', ['lamp'])).toBe(10)
     },
   },
@@ -45,7 +40,7 @@ export const totalRules = [
       expect(seen).toEqual([1, 2])
       expect(await before.collections.lines.total('stock', ['lamp'])).toBe(2)
       await before.close()
-      expect(await outcome(db.transaction(tx => tx.collections.lines.delete('in')))).toBe('BOUND')
+      expect(await codeOf(db.transaction(tx => tx.collections.lines.delete('in')))).toBe('BOUND')
       expect(await lines.total('stock', ['lamp'])).toBe(1)
     },
   },
@@ -69,7 +64,7 @@ export const totalRules = [
         if (deletes) next.delete(line.id)
         else next.set(line.id, line)
         const fits = sumsOf(next).every(sum => sum >= 0 && sum <= 10)
-        expect(await outcome(deletes ? lines.delete(line.id) : lines.put(line))).toBe(fits ? 'ok' : 'BOUND')
+        expect(await codeOf(deletes ? lines.delete(line.id) : lines.put(line))).toBe(fits ? 'done' : 'BOUND')
         if (fits) model = next
         const assertShown = () => expect(live.map(({ current }) => current)).toEqual(sumsOf(model))
         if (isHere) assertShown()

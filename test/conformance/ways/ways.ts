@@ -1,5 +1,6 @@
 /** The ways into a database, and what each of them does not offer. */
 import type { ErrorCode } from '../../../src/base/errors.ts'
+import { sleep } from '../../support/waiting.ts'
 import type { Ability } from './abilities.ts'
 import type { App } from './app.ts'
 
@@ -84,7 +85,7 @@ export const lacksOf = ({ name }: Way): Lacks => ways[name]
 
 export const inRealTime: Pick<Way, 'run' | 'pause'> = {
   run: work => work(),
-  pause: ms => new Promise(resolve => setTimeout(resolve, ms)),
+  pause: sleep,
 }
 
 /** Waits until `assert` holds. Throws its last failure if it never does. */

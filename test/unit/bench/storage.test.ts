@@ -7,6 +7,7 @@ import { measure, median, summary, type Work } from '../../bench/measure.ts'
 import { buffers, byteArrays, keyBytes, Records, randomOf, valueBytes, zipf } from '../../bench/records.ts'
 import { callersOf, Inserted, type MeasuredCase, measureOrder, workOf } from '../../bench/storage-cases.ts'
 import { type Row, type Store, together } from '../../bench/stores/store.ts'
+import { nextTurn } from '../../support/waiting.ts'
 
 const records = new Records(1000, buffers)
 
@@ -151,7 +152,7 @@ test('64 callers are 64 operations under way, each after its own one before', as
   let [underWay, most] = [0, 0]
   const operate = async (): Promise<void> => {
     most = Math.max(most, ++underWay)
-    await new Promise(setImmediate)
+    await nextTurn()
     underWay--
   }
   const { ops, opsPerSecond } = await measure({ operate, check: () => {} }, 64, 0.05)
@@ -164,13 +165,13 @@ test('what is put while a write is under way is written together in the next one
   const written: number[] = []
   const write = async (rows: readonly unknown[]): Promise<void> => {
     written.push(rows.length)
-    await new Promise(setImmediate)
+    await nextTurn()
     if (written.length === 3) throw new Error('full')
   }
   const put = together<Buffer>(write, setImmediate)
   const putOne = () => put(records.key(0), records.value(0, 0))
   const first = [putOne(), putOne()]
-  await new Promise(setImmediate)
+  await nextTurn()
   await Promise.all([...first, putOne(), putOne(), putOne()])
   expect(written).toEqual([2, 3])
   await expect(putOne()).rejects.toThrow('full')

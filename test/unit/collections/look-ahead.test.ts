@@ -11,6 +11,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { resultOrCode } from '../../support/outcomes.ts'
 
 const definitions = {
   halls: collection({ schema: z.object({ id: z.number() }).refine(async ({ id }) => id !== 3), key: 'id' }),
@@ -76,7 +77,6 @@ async function begun() {
   return made
 }
 
-const outcomeOf = (work: Promise<unknown>): Promise<unknown> => work.catch(error => error.code)
 const upTo = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 describe('the number of reads', () => {
@@ -135,8 +135,8 @@ it('calls that wait together have the outcomes and the commit of calls that are 
     for (const calls of [first, then]) {
       seen.writes.length = 0
       const all = async (tx: Tx): Promise<void> => {
-        if (isAwaited) for (const one of calls) results.push(await outcomeOf(made(tx, one)))
-        else results.push(...(await Promise.all(calls.map(one => outcomeOf(made(tx, one))))))
+        if (isAwaited) for (const one of calls) results.push(await resultOrCode(made(tx, one)))
+        else results.push(...(await Promise.all(calls.map(one => resultOrCode(made(tx, one))))))
       }
       await space.transaction(all, { isolation })
       const { ops, checks, additions } = seen.writes.find(({ ops }) => ops.length > 0) ?? {}
@@ -164,7 +164,7 @@ describe('what was fetched ahead', () => {
     const tx = await space.begin({ isolation })
     await Promise.all(upTo(5).map(id => tx.collections.seats.insert({ id, holder: `${id}` })))
     await other.collections.seats.insert({ id: 3 })
-    expect(await outcomeOf(tx.commit())).toBe('CONFLICT')
+    expect(await resultOrCode(tx.commit())).toBe('CONFLICT')
   })
 
   it('does not serve a later call', async () => {
@@ -173,7 +173,7 @@ describe('what was fetched ahead', () => {
     const { seats } = tx.collections
     await Promise.all(upTo(5).map(id => seats.delete(id)))
     await other.collections.seats.insert({ id: 3 })
-    expect(await outcomeOf(seats.update(3, { row: 2 }))).toEqual({ id: 3, row: 2 })
+    expect(await resultOrCode(seats.update(3, { row: 2 }))).toEqual({ id: 3, row: 2 })
     await tx.rollback()
   })
 
@@ -188,10 +188,10 @@ describe('what was fetched ahead', () => {
     seen.onRead = async keys => {
       if (keys < 4) return
       seen.onRead = async () => {}
-      locked = outcomeOf(Promise.all([tx.get('key', { forUpdate: true }), holder.commit()]).then(([value]) => value))
+      locked = resultOrCode(Promise.all([tx.get('key', { forUpdate: true }), holder.commit()]).then(([value]) => value))
       await locked
     }
-    const outcomes = await Promise.all(upTo(5).map(id => outcomeOf(tx.collections.seats.insert({ id }))))
+    const outcomes = await Promise.all(upTo(5).map(id => resultOrCode(tx.collections.seats.insert({ id }))))
     expect(await locked).toBe('new')
     expect(outcomes.filter(outcome => outcome === 'EXISTS')).toHaveLength(1)
     await tx.commit()

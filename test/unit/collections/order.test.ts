@@ -9,6 +9,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { sleep } from '../../support/waiting.ts'
 
 const fields = z.object({ id: z.string().toLowerCase(), text: z.string().max(20), mail: z.string().optional() })
 /** Short texts take longest, so later calls are validated before earlier ones. */
@@ -124,7 +125,7 @@ it('an aborted write that was sent is not overtaken', async () => {
   const { notes } = remote(fields, ({ ops }) => {
     if (ops.length > 2 || delayed !== undefined) return undefined
     stop.abort()
-    delayed = new Promise(resolve => setTimeout(resolve, 20))
+    delayed = sleep(20)
     return delayed
   })
   await notes.insert({ id: 'b', text: '' })

@@ -11,6 +11,7 @@ import { sumKeyOf } from '../../../src/collections/totals/shares.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
+import { codeOf } from '../../support/outcomes.ts'
 import { onDevice } from './device.ts'
 
 const schema = z.object({ id: z.number(), sku: z.string(), count: z.number() })
@@ -18,11 +19,6 @@ const plain = collection({ schema, key: 'id' })
 const upTo = (max: number) =>
   collection({ schema, key: 'id', totals: { stock: { by: ['sku'], sum: 'count', min: 0, max } } })
 const line = (id: number, count: number, sku = 'lamp') => ({ id, sku, count })
-const outcome = (call: Promise<unknown>) =>
-  call.then(
-    () => 'ok',
-    (error: { code: string }) => error.code,
-  )
 
 it.each([
   [['sku'], 'totals by name'],
@@ -62,8 +58,8 @@ onDevice('groups have arrays, missing values or no fields, and sums have the typ
   ]
   expect(await Promise.all(counts)).toEqual([3, 2, 1, 1])
   expect([await list.total('daily', [day, 'x']), await list.total('daily', [null, null])]).toEqual([2n ** 70n, 1n])
-  expect(await outcome(list.update(2, { wei: 1n }))).toBe('BOUND')
-  expect(await outcome(list.update(2, { wei: -(2n ** 9000n) }))).toBe('VALIDATION')
+  expect(await codeOf(list.update(2, { wei: 1n }))).toBe('BOUND')
+  expect(await codeOf(list.update(2, { wei: -(2n ** 9000n) }))).toBe('VALIDATION')
 
   expectTypeOf(list.total('all')).resolves.toEqualTypeOf<number>()
   expectTypeOf(list.liveTotal('daily', [day, 'x']).current).toEqualTypeOf<bigint | undefined>()
@@ -102,7 +98,7 @@ onDevice('an emptied group leaves no row', async ({ open, rowsIn, stored }) => {
 onDevice('K10 of several calls on one document, only the one that crosses a bound fails', async ({ open }) => {
   const { lines } = open({ lines: upTo(9) }).collections
   const calls = [lines.insert(line(1, 1)), ...[2, 50, 3].map(count => lines.update(1, { count }))]
-  expect(await Promise.all(calls.map(outcome))).toEqual(['ok', 'ok', 'BOUND', 'ok'])
+  expect(await Promise.all(calls.map(codeOf))).toEqual(['done', 'done', 'BOUND', 'done'])
 })
 
 onDevice('a repeated write counts once, also at the bound', async ({ open }) => {
@@ -117,7 +113,7 @@ onDevice('SUM3 a new bound holds from the first write, and a change towards it p
   const db = open({ lines: upTo(9) })
   const { lines } = db.collections
   const first = [lines.insert(line(2, 1)), db.transaction(tx => tx.collections.lines.insert(line(3, 1)))]
-  expect(await Promise.all(first.map(outcome))).toEqual(['BOUND', 'BOUND'])
+  expect(await Promise.all(first.map(codeOf))).toEqual(['BOUND', 'BOUND'])
   await lines.update(1, { count: 15 })
   expect(await lines.total('stock', ['lamp'])).toBe(15)
   // SUM6: that state has no such total.
@@ -129,7 +125,7 @@ onDevice('SUM5 the app that was opened last sets the bounds, and each keeps its 
   const allowed = async (count: number) => {
     const outcomes: unknown[] = []
     for (const app of [small!, large!, unaware!]) {
-      outcomes.push(await outcome(app.put(line(1, count))))
+      outcomes.push(await codeOf(app.put(line(1, count))))
       await large!.delete(1)
     }
     return outcomes
@@ -139,7 +135,7 @@ onDevice('SUM5 the app that was opened last sets the bounds, and each keeps its 
   await large!.update(1, { count: 9 })
   await pause()
   await large!.delete(1)
-  expect(await allowed(9)).toEqual(['BOUND', 'ok', 'ok'])
+  expect(await allowed(9)).toEqual(['BOUND', 'done', 'done'])
   await open({ lines: upTo(2) }).collections.lines.count()
   await pause()
   expect(await allowed(3)).toEqual(['BOUND', 'BOUND', 'BOUND'])
@@ -156,7 +152,7 @@ onDevice('SUM5 an app that stays open sets the bounds of a space only once', asy
   await before!.space('shop').collections.lines.count()
   await pause()
   for (const app of [before!, unaware!])
-    expect(await outcome(app.space('shop').collections.lines.insert(line(2, 5)))).toBe('BOUND')
+    expect(await codeOf(app.space('shop').collections.lines.insert(line(2, 5)))).toBe('BOUND')
 })
 
 it('SUM1 64 callers on three peers fill one bounded group without a conflict', async () => {
@@ -167,11 +163,11 @@ it('SUM1 64 callers on three peers fill one bounded group without a conflict', a
   const writes = peers.map(peer => vi.spyOn(coreOf(peer), 'write'))
   const call = async (caller: number): Promise<string[]> => {
     const { db } = peers[caller % 3]!
-    const inserted = await outcome(db.collections.lines.insert(line(100 + caller, 1)))
-    return [inserted, await outcome(db.transaction(tx => tx.collections.lines.insert(line(200 + caller, 1))))]
+    const inserted = await codeOf(db.collections.lines.insert(line(100 + caller, 1)))
+    return [inserted, await codeOf(db.transaction(tx => tx.collections.lines.insert(line(200 + caller, 1))))]
   }
   const outcomes = (await cluster.run(Promise.all(Array.from({ length: 64 }, (_, caller) => call(caller))))).flat()
-  expect(['ok', 'BOUND'].map(code => outcomes.filter(one => one === code).length)).toEqual([100, 28])
+  expect(['done', 'BOUND'].map(code => outcomes.filter(one => one === code).length)).toEqual([100, 28])
   expect(writes.flatMap(({ mock }) => mock.calls)).toHaveLength(128)
 })
 
@@ -198,7 +194,7 @@ describe('a new version of the schema', () => {
     const live = lines.liveTotal('stock', ['lamp'])
     const shown = new Set<unknown>()
     const stop = live.subscribe(sum => shown.add(sum))
-    const calls = [lines.total('stock', ['lamp']), outcome(lines.insert({ id: 2, sku: 'lamp', pieces: 2 }))]
+    const calls = [lines.total('stock', ['lamp']), codeOf(lines.insert({ id: 2, sku: 'lamp', pieces: 2 }))]
     expect(await Promise.all(calls)).toEqual([8, 'BOUND'])
     await lines.insert({ id: 2, sku: 'lamp', pieces: 1 })
     await pause()
@@ -230,7 +226,7 @@ onDevice('spaces have their own totals, also in one transaction, and in a prepar
   }
   await db.collections.lines.insert(line(0, 5))
   await db.transaction(tx => move(tx, 1, 3))
-  expect(await outcome(db.transaction(tx => move(tx, 2, 3)))).toBe('BOUND')
+  expect(await codeOf(db.transaction(tx => move(tx, 2, 3)))).toBe('BOUND')
   const tx = await db.begin()
   await move(tx, 3, 1)
   await db.prepared.commit((await tx.prepare()).id)
@@ -244,7 +240,7 @@ for (const format of ['binary', 'jsonl'] as const) {
     for (const id of [1, 2]) await source.collections.lines.insert(line(id, 4))
     const unaware = open({ lines: plain }).space('copy')
     await unaware.import(source.export({ format }))
-    expect(await outcome(unaware.collections.lines.insert(line(3, 2)))).toBe('BOUND')
+    expect(await codeOf(unaware.collections.lines.insert(line(3, 2)))).toBe('BOUND')
     await unaware.collections.lines.insert(line(3, 1))
     expect(await open({ lines }).space('copy').collections.lines.total('stock', ['lamp'])).toBe(9)
   })
@@ -278,12 +274,12 @@ it('a live total counts drafts without a quorum, and one that has lost its place
   const live = away!.db.collections.lines.liveTotal('stock', ['lamp'])
   live.subscribe(() => {})
   cluster.partition(['p0'], ['p1', 'p2'])
-  const drafts = [line(1, 3), line(2, 4)].map(one => outcome(away!.db.mutate.add(one).committed))
+  const drafts = [line(1, 3), line(2, 4)].map(one => codeOf(away!.db.mutate.add(one).committed))
   await cluster.advance(10_000)
   expect(live.current).toBe(9)
   await cluster.run(other!.db.collections.lines.insert(line(3, 1)))
   cluster.heal()
-  expect(await cluster.run(Promise.all(drafts))).toEqual(['ok', 'REFUSED'])
+  expect(await cluster.run(Promise.all(drafts))).toEqual(['done', 'REFUSED'])
   await cluster.advance(1000)
   expect(live.current).toBe(6)
 })
@@ -299,7 +295,7 @@ onDevice('a stored sum that is no integer is reported as damage', async ({ open,
   const { lines } = open({ lines: upTo(9) }).collections
   await lines.insert(line(1, 4))
   await putRow(sumKeyOf((await stored()).totals![0]!.number, encodeKey('lamp')), encodeValue('4'))
-  expect(await outcome(lines.total('stock', ['lamp']))).toBe('CORRUPT')
+  expect(await codeOf(lines.total('stock', ['lamp']))).toBe('CORRUPT')
 })
 
 it('a merge by an app without the collection waits for a total, and keeps its bounds', async () => {

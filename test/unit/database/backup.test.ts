@@ -14,6 +14,7 @@ import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { EntryReader } from '../../../src/core-ports/entries.ts'
 import type { Core, CoreOp, CoreScan, SpaceCore } from '../../../src/core-ports/ports.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { codeOf } from '../../support/outcomes.ts'
 import { casesOf } from '../../support/seeds.ts'
 
 const opened: Pick<Database, 'close'>[] = []
@@ -60,12 +61,6 @@ function streamed(bytes: Uint8Array, lengths: readonly number[] = [4096]): Reada
 
 const zipped = (bytes: Bytes): Promise<Bytes> =>
   read(new Blob([bytes]).stream().pipeThrough(new CompressionStream('gzip')))
-
-const codeOf = (promise: Promise<unknown>): Promise<string> =>
-  promise.then(
-    () => 'none',
-    error => (error as { code: string }).code,
-  )
 
 const read0 = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: 10_000 } as const
 

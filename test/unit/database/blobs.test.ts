@@ -10,6 +10,7 @@ import { valueBytesMax } from '../../../src/core-ports/limits.ts'
 import { collection, parseValue, type Transaction, valueToText } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
 import { smallCacheBytes } from '../../support/lone-core.ts'
+import { sleep } from '../../support/waiting.ts'
 
 const photos = collection({
   schema: z.object({ id: z.string(), file: z.instanceof(Blob), all: z.map(z.string(), z.file()).optional() }),
@@ -25,7 +26,7 @@ async function opened(options: { readonly levelMax?: number; readonly jobs?: Rec
 }
 
 const textOf = async (blob: unknown): Promise<string> => ((await blob) as Blob).text()
-const slow = (text: string): File => slowFile(text, () => new Promise(resolve => setTimeout(resolve, 5)))
+const slow = (text: string): File => slowFile(text, () => sleep(5))
 const broken = (): File => slowFile('gone', () => Promise.reject(new Error('it was removed')))
 
 test('BLOB1 a Blob that is too large is not read, and one that cannot be read fails its write alone', async () => {

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Database, type DatabaseEvent, type OpenOptions, open } from '../../../platform/node/entry.ts'
 import type { Member } from '../../../src/api/types.ts'
+import { nextTurn } from '../../support/waiting.ts'
 
 const uncaught: unknown[] = []
 let others: NodeJS.UncaughtExceptionListener[] = []
@@ -28,8 +29,6 @@ afterEach(async () => {
   uncaught.length = 0
 })
 
-const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
-
 test('an onEvent that throws is reported as uncaught, and the database opens and works', async () => {
   const events: DatabaseEvent[] = []
   const db = await openWith({
@@ -40,7 +39,7 @@ test('an onEvent that throws is reported as uncaught, and the database opens and
   })
   await db.put('a', 1)
   expect(await db.get('a')).toBe(1)
-  await turn()
+  await nextTurn()
   expect(events.length).toBeGreaterThan(0)
   expect(uncaught.map(error => (error as Error).message)).toEqual(events.map(({ type }) => `mine: ${type}`))
 })
@@ -55,7 +54,7 @@ test('a subscriber that throws is reported, and later changes and other subscrib
   db.cluster.subscribe(({ lastIndex }) => seen.push(lastIndex))
   for (let i = 0; i < 3; i++) {
     await db.put('a', i)
-    for (let turns = 0; turns < 1000 && db.cluster.status().lastIndex !== seen.at(-1); turns++) await turn()
+    for (let turns = 0; turns < 1000 && db.cluster.status().lastIndex !== seen.at(-1); turns++) await nextTurn()
   }
   expect(seen.at(-1)).toBe(db.cluster.status().lastIndex)
   expect(calls).toBe(seen.length)

@@ -6,6 +6,7 @@ import { createDatabase } from '../../../src/assembly/create-database.ts'
 import type { SpaceCore } from '../../../src/core-ports/ports.ts'
 import { ContendedKeys, type Touched, type Turn } from '../../../src/database/transaction/contended-keys.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { nextTurn, sleep } from '../../support/waiting.ts'
 import { HandClock } from './hand-clock.ts'
 
 const clash = (a: readonly Touched[], b: readonly Touched[]): boolean =>
@@ -103,7 +104,7 @@ it.each([
   // As on a disk, all callers of a moment commit together.
   const write = core.write.bind(core)
   core.write = async request => {
-    await new Promise(resolve => setTimeout(resolve, commitMs))
+    await sleep(commitMs)
     return write(request)
   }
   const db = createDatabase(core)
@@ -115,7 +116,7 @@ it.each([
         const value = (await tx.get<number>('key')) ?? 0
         // Longer than a turn.
         if (++runs % runsBetween === 0) for (const endMs = Date.now() + 60; Date.now() < endMs; );
-        await new Promise(resolve => setImmediate(resolve))
+        await nextTurn()
         tx.put('key', value + 1)
       }
       // The last callers wait for all others, on a busy machine for longer than usual.
@@ -153,7 +154,7 @@ it('are not kept by a transaction that ended before its function returned', asyn
   )
   await expect(slow).rejects.toMatchObject({ code: 'ABORTED' })
   goOn()
-  await new Promise(resolve => setImmediate(resolve))
+  await nextTurn()
   let attempts = 0
   await db.transaction(tx => {
     attempts++
@@ -216,7 +217,7 @@ it.each([
     return write(request)
   }
   const slow = place().transaction(tx => tx.put('key', 1))
-  while (within.write !== write) await new Promise(resolve => setImmediate(resolve))
+  while (within.write !== write) await nextTurn()
   let attempts = 0
   await place().transaction(tx => {
     attempts++
@@ -255,7 +256,7 @@ it('are no longer waited for when the call is aborted or its time is over', asyn
     return write(request)
   }
   const slow = db.transaction(tx => tx.put('key', 1))
-  while (core.write !== write) await new Promise(resolve => setImmediate(resolve))
+  while (core.write !== write) await nextTurn()
   const aborting = new AbortController()
   let runs = 0
   const aborted = db.transaction(

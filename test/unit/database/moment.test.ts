@@ -5,6 +5,7 @@ import { groupId } from '../../../src/base/ids.ts'
 import type { Moment } from '../../../src/cluster/spaces/settlement.ts'
 import type { CoreSnapshot } from '../../../src/core-ports/ports.ts'
 import { type MomentHost, takeMoment } from '../../../src/peer-core/moment.ts'
+import { sleep } from '../../support/waiting.ts'
 
 it('a state that arrives after the moment has failed is released', async () => {
   const error = new HarmonyError('NO_QUORUM', 'a space has no majority')
@@ -26,7 +27,7 @@ it('a state that arrives after the moment has failed is released', async () => {
   } as unknown as MomentHost
   await expect(takeMoment(host, undefined, 1000)).rejects.toBe(error)
   arrive({ name: 'late', version: '1' })
-  await new Promise(resolve => setTimeout(resolve, 0))
+  await sleep(0)
   expect(released).toEqual(['late'])
 })
 

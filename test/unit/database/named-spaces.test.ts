@@ -6,6 +6,7 @@ import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { inState, readDefaults } from '../../../src/core-ports/options.ts'
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { sleep } from '../../support/waiting.ts'
 
 it('a space that is still used reads the states that transactions across spaces take', async () => {
   const core = await openLoneCore()
@@ -86,7 +87,7 @@ it('a transaction that waits for a lock goes on in the space that follows a drop
   const holder = await room.begin()
   await holder.get('n', { forUpdate: true })
   const adding = room.transaction(async tx => tx.put('n', ((await tx.get<number>('n', { forUpdate: true })) ?? 0) + 10))
-  await new Promise(resolve => setTimeout(resolve, 10))
+  await sleep(10)
   await room.drop()
   await adding
   expect(await room.get('n')).toBe(10)

@@ -3,6 +3,7 @@ import type { Signaling } from '../../../src/api/types.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import { rendezvousOf } from '../../../src/database/own-signaling.ts'
 import type { Clock } from '../../../src/platform.ts'
+import { sleep } from '../../support/waiting.ts'
 
 /** Time stands still until `advance`. */
 class ManualClock implements Clock {
@@ -32,7 +33,7 @@ class ManualClock implements Clock {
   }
 }
 
-const settled = () => new Promise(resolve => setTimeout(resolve, 0))
+const settled = () => sleep(0)
 const self = peerId('a'.repeat(32))
 
 function relay() {

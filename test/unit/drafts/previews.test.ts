@@ -8,6 +8,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { createPageCodec } from '../../../src/storage/page-file/page-codec.ts'
 import { seedsOf } from '../../support/seeds.ts'
+import { sleep } from '../../support/waiting.ts'
 import { offlineDevice, shownBy } from './device.ts'
 
 const rows = collection({
@@ -173,7 +174,7 @@ it('D14 a waiting draft says why it would be refused, for as long as it would', 
 
 it('D5 a commit is not shown under a slow preview of the state before it', async () => {
   async function append(tx: Tx, id: number) {
-    await new Promise(resolve => setTimeout(resolve, 100))
+    await sleep(100)
     await tx.collections.rows.insert({ id, group: 0, rank: await tx.collections.rows.count() })
   }
   const { db } = await (await offlineDevice({ rows }, { append }))()

@@ -10,6 +10,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { arrayUnion, increment, patch } from '../../../src/collections/operators.ts'
 import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { Draft } from '../../../src/index.ts'
+import { sleep } from '../../support/waiting.ts'
 import { offlineDevice } from './device.ts'
 import { declaring, migrations, type Old, type Row, type Rows, releasesOf, rowsWith } from './migrations.ts'
 
@@ -376,7 +377,7 @@ test('D18 a run of drafts stores one base, and another after a write between the
 describe('D18 a Blob that is read slowly', () => {
   function slowBlob(text: string, isReadable = true): Blob {
     const arrayBuffer = async () => {
-      await new Promise(resolve => setTimeout(resolve, 50))
+      await sleep(50)
       if (!isReadable) throw new Error('its file is gone')
       return new Blob([text]).arrayBuffer()
     }

@@ -13,6 +13,7 @@ import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import type { Outbox, OutboxChange } from '../../../src/drafts/outbox/outbox.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
+import { nextTurn } from '../../support/waiting.ts'
 import { holdTimers } from '../held-timers.ts'
 
 /** A browser profile whose tabs share a database, too. */
@@ -255,7 +256,7 @@ it.each([undefined, fixedKey(1)])('a slow sender is reported only once it stops 
   for (isAlive of [true, true, true, false, false]) {
     expect(events).toEqual([])
     late.shift()!()
-    await new Promise(resolve => setImmediate(resolve))
+    await nextTurn()
   }
   expect(events).toMatchObject([{ type: 'error', error: { code: 'TIMEOUT' } }])
 })

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { arrivalOf } from '../../../integrations/bindings/live-value.ts'
 import { collection } from '../../../src/collections/define.ts'
+import { sleep } from '../../support/waiting.ts'
 import { offlineDevice } from '../drafts/device.ts'
 
 async function opened() {
@@ -10,7 +11,7 @@ async function opened() {
     { rows: collection({ schema: z.object({ id: z.number() }), key: 'id' }) },
     {
       async addSlowly(tx, id: number) {
-        await new Promise(resolve => setTimeout(resolve, 300))
+        await sleep(300)
         await tx.collections.rows.put({ id })
       },
     },

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { Opening } from '../../../platform/browser/page/opening.ts'
 import { noteWork, Progress, waitingFor } from '../../../platform/browser/worker/progress.ts'
 import type { Reporter } from '../../../platform/network/opening-wire.ts'
+import { sleep } from '../../support/waiting.ts'
 
 beforeEach(() => {
   vi.useFakeTimers()
@@ -14,7 +15,7 @@ afterEach(() => {
 })
 
 const forDisk = { limitS: 20, problem: 'the disk is silent' }
-const pause = (seconds: number) => new Promise(resolve => setTimeout(resolve, seconds * 1000))
+const pause = (seconds: number) => sleep(seconds * 1000)
 
 it('OPEN5: an opening that makes progress has no time limit, and leaves no timer', async () => {
   const opening = new Opening()

@@ -12,6 +12,7 @@ import { isPush, openingCall, protocolVersion, type RpcPort } from '../../../src
 import { exposeCore } from '../../../src/rpc/service.ts'
 import { MemoryCore, testClock } from '../../conformance/memory-core.ts'
 import { patiently } from '../../support/patiently.ts'
+import { sleep } from '../../support/waiting.ts'
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {
@@ -206,7 +207,7 @@ describe('RPC1 nothing hangs', () => {
     const call = (async () => codeOf((await connected(core)).remote.write(write)))()
     for (let i = 0; i < 10; i++) {
       collect()
-      await new Promise(resolve => setTimeout(resolve, 5))
+      await sleep(5)
     }
     release()
     expect(await call).toBe('resolved')
@@ -366,7 +367,7 @@ describe('RPC2 pushed state', () => {
     const { remote } = await connected(core)
     core.emit({ type: 'opened', storage: 'memory' })
     core.emit({ type: 'error', error: new HarmonyError('QUOTA', 'full') })
-    await new Promise(resolve => setTimeout(resolve, 20))
+    await sleep(20)
     const seen: DatabaseEvent[] = []
     const stop = remote.events(event => seen.push(event))
     core.emit({ type: 'health', health: 'ok' })
@@ -376,7 +377,7 @@ describe('RPC2 pushed state', () => {
     expect(isHarmonyError(error, 'QUOTA')).toBe(true)
     stop()
     core.emit({ type: 'health', health: 'solo' })
-    await new Promise(resolve => setTimeout(resolve, 20))
+    await sleep(20)
     expect(seen).toHaveLength(3)
   })
 
@@ -391,11 +392,11 @@ describe('RPC2 pushed state', () => {
     near.addEventListener('message', ({ data }) => {
       if (data.harmonydb === 'push') counts.push(data.events.length)
     })
-    await new Promise(resolve => setTimeout(resolve, 20))
+    await sleep(20)
     // Over many turns, each of which would be a message.
     for (let i = 0; i < 5000; i++) {
       core.emit({ type: 'role', role: 'leader', term: i })
-      if (i % 100 === 0) await new Promise(resolve => setTimeout(resolve, 0))
+      if (i % 100 === 0) await sleep(0)
     }
     near.postMessage({ harmonydb: 'acknowledged' })
     await expect.poll(() => counts.at(-1)).toBe(1000)
