@@ -22,8 +22,8 @@ jobs:
           - { node: 22, options: --part node22 }
           - { node: 24, options: --part node24 }
           # The image of Node 20 cannot install these two, and skips their cases.
-          - { node: 22, options: --part deep --file node/runtimes }
-          - { node: 24, options: --part deep --file node/runtimes }
+          - { node: 22, options: --part deep --file node/package/runtimes }
+          - { node: 24, options: --part deep --file node/package/runtimes }
     runs-on: ubuntu-latest
     container:
       image: node:${{ matrix.node }}-bookworm

@@ -1,7 +1,8 @@
 /**
  * The lines of `harmonydb simulate --trace`: the events of a consensus run in one total order, `n`
  * from 1. `docs/reference/simulator.md` documents them in a table, for users who validate
- * runs with their own tools. `test/simulation/trace.test.ts` is an example of such a tool.
+ * runs with their own tools. `test/simulation/simulator/trace.test.ts` is an example of such a
+ * tool.
  *
  * Peers are named p0, p1… if the trace knows them, and by id otherwise. Times are virtual. Messages
  * have lines of their own. Other changes of a peer are reported at the end of its event-loop turn:

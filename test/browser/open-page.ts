@@ -101,6 +101,8 @@ export async function putUntilFailing(): Promise<string> {
 export async function putMuch(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await put(`much ${i}`, crypto.getRandomValues(new Uint8Array(60_000)))
 }
+export const moves = () => events.flatMap(event => (event.type === 'moved' ? [`${event.from} to ${event.to}`] : []))
+
 export const errorCodes = () => events.flatMap(event => (event.type === 'error' ? [event.error.code] : []))
 const codeOfError = (error: unknown): string => (isHarmonyError(error) ? error.code : `? ${error}`)
 
@@ -397,5 +399,5 @@ export const locksHeld = async () =>
   ((await navigator.locks.query()).held ?? []).flatMap(({ name = '' }) => (name.startsWith('harmonydb/') ? [name] : []))
 
 /** Loaded only by pages that run it: it is longer than all else here. */
-export const suite = async (...given: Parameters<typeof import('./suites.ts').suite>) =>
-  (await import('./suites.ts')).suite(...given)
+export const suite = async (...given: Parameters<typeof import('./api/suites.ts').suite>) =>
+  (await import('./api/suites.ts')).suite(...given)

@@ -19,8 +19,8 @@ import {
   headerBytes,
 } from '../../src/mesh/frame.ts'
 import { signalFromBytes } from '../../src/mesh/introduction.ts'
-import { patterned } from '../unit/mesh/mesh-kit.ts'
-import { bench } from '../unit/mesh/mesh-link-kit.ts'
+import { patterned } from '../unit/network/mesh-kit.ts'
+import { bench } from '../unit/network/mesh-link-kit.ts'
 
 const id = peerId('5'.repeat(32))
 const cluster = clusterId('c'.repeat(32))

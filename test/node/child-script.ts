@@ -1,12 +1,12 @@
 /**
  * A child process that is killed while it writes: `DIR SEED COUNT FROM CACHEBYTES CHECKPOINTBYTES`.
- * It continues a script (`simulation/crash-script.ts`) after its first FROM writes, and prints
- * `open`, the growing number of acknowledged writes, and `done`.
+ * It continues a script (`simulation/storage/crash-script.ts`) after its first FROM writes, and
+ * prints `open`, the growing number of acknowledged writes, and `done`.
  */
 import { writeSync } from 'node:fs'
 import { openNodeCore } from '../../platform/node/open.ts'
 import { createDatabase } from '../../src/index.ts'
-import { makeScript } from '../simulation/crash-script.ts'
+import { makeScript } from '../simulation/storage/crash-script.ts'
 import { writeScript } from './local-kit.ts'
 
 const [dir = '', ...numbers] = process.argv.slice(2)

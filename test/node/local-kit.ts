@@ -5,7 +5,7 @@ import { type Files, systemFiles } from '../../platform/node/storage/files.ts'
 import { type CacheBudget, createDatabase, type Database, openLocalCore } from '../../src/index.ts'
 import { type StoreReport, verifyStore } from '../../src/peer-files/verify.ts'
 import type { Directory } from '../../src/platform.ts'
-import { fingerprint, inFlightMax, type Script, stateText } from '../simulation/crash-script.ts'
+import { fingerprint, inFlightMax, type Script, stateText } from '../simulation/storage/crash-script.ts'
 import { loneTransport } from '../support/lone-core.ts'
 
 /** Skips syncs, for tests without crashes. */

@@ -1,6 +1,6 @@
 /**
  * Runs every example in README.md and docs/ for Node or a shell against the build in dist/.
- * test/browser/examples.spec.ts runs those for tabs.
+ * test/browser/examples/examples.spec.ts runs those for tabs.
  */
 import { execFile, execFileSync } from 'node:child_process'
 import {

@@ -50,7 +50,7 @@ const parts = {
   types: { command: ['typescript-native/bin/tsc', '-b'] },
   lint: { command: ['@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'] },
   unused: { command: ['knip/bin/knip.js', '--no-progress'] },
-  seeds: { vitest: 'simulation', among: ['simulation/cluster.test.ts'], env: { SEEDS: '10' } },
+  seeds: { vitest: 'simulation', among: ['simulation/raft/cluster.test.ts'], env: { SEEDS: '10' } },
 }
 
 const quickParts = ['types', 'lint', 'tidy', 'unit', 'conformance', 'seeds']

@@ -20,12 +20,12 @@ const paths = {
   simulation: /^simulation\/(.+)\.test\.ts$/,
   node: /^(?:node\/|(?=released\/))(.+)\.test\.ts$/,
   package: /^package\/(.+)\.test\.ts$/,
-  browser: /^browser\/(?!demo-)(.+)\.spec\.ts$/,
-  demo: /^browser\/(demo-.+)\.spec\.ts$/,
+  browser: /^browser\/(?!demo\/)(.+)\.spec\.ts$/,
+  demo: /^browser\/(demo\/.+)\.spec\.ts$/,
   firefox: /^engines\/(.+)\.spec\.ts$/,
   // `room.spec.ts` starts the other engines itself.
-  webkit: /^engines\/(?!room\.)(.+)\.spec\.ts$/,
-  chromium: /^engines\/(?!room\.)(.+)\.spec\.ts$/,
+  webkit: /^engines\/(?!rooms\/room\.)(.+)\.spec\.ts$/,
+  chromium: /^engines\/(?!rooms\/room\.)(.+)\.spec\.ts$/,
   'apps-firefox': /^apps\/(.+)\.spec\.ts$/,
   'apps-chromium': /^apps\/(.+)\.spec\.ts$/,
 }

@@ -11,50 +11,69 @@
  */
 export const basic = {
   unit: `
-    base/backoff base/bytes base/checksum base/distinct-values base/ed25519 base/errors base/random
-    base/storage-errors base/sync-queue checkers/linearizability cluster/autopilot cluster/bulk-backlog
-    cluster/clients cluster/directory cluster/guarded-reads cluster/merged-watch cluster/other-slots cluster/raise
-    cluster/reach cluster/reads cluster/reconciler cluster/refusals cluster/space-clients cluster/watchers
-    cluster/writes collections/call-defaults collections/collections collections/drafted collections/failed-requests
+    api/aborted-calls api/advice api/assemble api/base/backoff api/base/bytes api/base/checksum
+    api/base/distinct-values api/base/ed25519 api/base/errors api/base/random api/base/storage-errors
+    api/base/sync-queue api/bridge api/callbacks api/deadlines api/diagnosis api/entries api/held-snapshots api/key
+    api/load-part api/local-failures api/long-values api/moment api/open-options api/option-names api/page-options
+    api/past-scans api/replica-guard api/reserved-rows api/rpc api/synchronous-scopes api/system-rows api/turns
+    api/untyped
+    backups/interrupted-import
+    cells/mux-connection
+    cli/app-errors cli/serve-end
+    cluster/autopilot cluster/bulk-backlog cluster/clients cluster/directory cluster/guarded-reads
+    cluster/life/full-disk cluster/life/joining cluster/merged-watch cluster/reach cluster/reads cluster/reconciler
+    cluster/refusals cluster/watchers cluster/writes
+    collections/call-defaults collections/collections collections/drafted collections/failed-requests
     collections/limits collections/messages collections/misfits collections/pages collections/queries
     collections/query-errors collections/query-types collections/references collections/schemas collections/states
-    collections/top-k collections/totals collections/transactions collections/validators database/aborted-calls
-    database/across-spaces database/advice database/assemble database/callbacks database/deadlines database/diagnosis
-    database/encrypted-spool database/entries database/held-snapshots database/held-spaces
-    database/interrupted-import database/join database/join-ends database/key database/link database/load-part
-    database/local-failures database/local-prepared database/long-values database/moment database/named-spaces
-    database/open-options database/option-names database/own-signaling database/past-scans database/replica-guard
-    database/reserved-rows database/synchronous-scopes database/system-rows database/transaction database/turns
-    database/untyped demo/situation demo/start devtools/format drafts/before-query drafts/closing drafts/defaults
-    drafts/drafts drafts/file-outbox drafts/former-drafts drafts/life/claims drafts/operators drafts/optimistic-edits
-    drafts/outputs drafts/pipeline drafts/renumbering drafts/screen drafts/shared-outbox fuzz/csv fuzz/keys
-    fuzz/peer-messages golden/copy golden/guest-protocol golden/levels/levels golden/life/verdicts golden/raft/raft
-    golden/rpc golden/two-phase-commit/commit golden/witness golden/witness/witness host/mux-connection
-    life/full-disk life/joining live/documents live/equal-results live/live live/retries locks/lock-table locks/locks
-    locks/several-tables mesh/frames mesh/handshake mesh/mesh mesh/mesh-adverts mesh/mesh-strangers mesh/noise
-    mesh/outbox mesh/public-places mesh/pulse peer-files/group-replay peer-files/groups peer-files/store-files
-    peer-files/store-replay platform/app-errors platform/bindings platform/cache-bytes platform/cluster-view
-    platform/opening platform/opening-hook platform/page-options platform/pipes platform/proxies platform/serve-end
-    platform/socket-rendezvous presence/hub raft-group/additions raft-group/apply raft-group/apply-in-order
-    raft-group/apply-pages raft-group/checkpoints raft-group/commit-index raft-group/epochs raft-group/history
-    raft-group/oracle raft-group/settlements raft-group/snapshot-pieces raft/configuration raft/hostile raft/leases
-    raft/log raft/network raft/pitfalls raft/pitfalls-elections raft/slow-lines rpc/bridge rpc/rpc simulation/excuses
-    simulation/ledger simulation/line simulation/presence storage/btree storage/buffer-pool storage/cache-budget
-    storage/damaged-rows storage/hash-index storage/page-costs storage/page-waits storage/part-history
-    storage/shared-reader storage/sweeper storage/sync-pace storage/wal sync/cursors sync/document-rights
-    sync/error-details sync/guest-drafts sync/guest-queue sync/host-documents sync/late-answers sync/own-turns
-    sync/quotas sync/read-rights sync/rights-watch sync/rules-guard two-phase-commit/model witness/snapshot-policy
-    witness/unread-answers`,
+    collections/top-k collections/totals collections/transactions collections/validators
+    demo/situation demo/start
+    drafts/before-query drafts/closing drafts/defaults drafts/drafts drafts/file-outbox drafts/former-drafts
+    drafts/life/claims drafts/operators drafts/optimistic-edits drafts/outputs drafts/pipeline drafts/renumbering
+    drafts/screen drafts/shared-outbox
+    encryption/encrypted-spool
+    fuzz/csv fuzz/keys fuzz/peer-messages
+    golden/copy golden/guest-protocol golden/levels/levels golden/life/verdicts golden/raft/raft golden/rpc
+    golden/two-phase-commit/commit golden/witness golden/witness/witness
+    guests/cursors guests/error-details guests/guest-drafts guests/guest-queue guests/host-documents
+    guests/late-answers guests/own-turns guests/quotas
+    integrations/bindings integrations/cluster-view integrations/devtools/format integrations/opening
+    integrations/opening-hook
+    live/documents live/equal-results live/live live/retries
+    network/frames network/handshake network/mesh network/mesh-adverts network/mesh-strangers network/noise
+    network/outbox network/own-signaling network/pipes network/proxies network/public-places network/pulse
+    network/socket-rendezvous
+    presence/hub
+    raft/configuration raft/hostile raft/leases raft/log raft/network raft/pitfalls raft/pitfalls-elections
+    raft/raft-group/additions raft/raft-group/apply raft/raft-group/apply-in-order raft/raft-group/apply-pages
+    raft/raft-group/checkpoints raft/raft-group/commit-index raft/raft-group/epochs raft/raft-group/history
+    raft/raft-group/oracle raft/raft-group/settlements raft/raft-group/snapshot-pieces raft/slow-lines
+    releases/raise
+    rooms/join rooms/join-ends rooms/link
+    rules/document-rights rules/read-rights rules/rights-watch rules/rules-guard
+    simulator/checkers/linearizability simulator/excuses simulator/ledger simulator/line simulator/presence
+    spaces/held-spaces spaces/named-spaces spaces/space-clients
+    storage/btree storage/buffer-pool storage/cache-budget storage/cache-bytes storage/damaged-rows
+    storage/hash-index storage/page-costs storage/page-waits storage/part-history storage/peer-files/group-replay
+    storage/peer-files/groups storage/peer-files/store-files storage/peer-files/store-replay storage/sweeper
+    storage/sync-pace storage/wal
+    tabs/other-slots
+    threads/shared-reader
+    transactions/across-spaces transactions/local-prepared transactions/lock-table transactions/locks
+    transactions/several-tables transactions/transaction transactions/two-phase-commit/model
+    witnesses/snapshot-policy witnesses/unread-answers`,
   conformance: 'clock endpoint slots storage',
   simulation: `
-    bad-messages bank cluster divergence drafts encryption guest-calls live lone-peer merged-timers offline once
-    presence quick-join witness-races`,
+    cluster/divergence cluster/lone-peer drafts/drafts encryption/encryption guests/guest-calls live/live
+    network/bad-messages presence/presence raft/cluster raft/once rooms/offline rooms/quick-join
+    timers/merged-timers transactions/bank witnesses/witness-races`,
   node: `
-    backup cli-shell crash guest-live guests host hosted-members keyv open-cluster recover test-host timers
-    vite-open-calls`,
+    backups/backup cli/cli-shell cluster/open-cluster cluster/recover guests/guest-live guests/guests hosts/host
+    hosts/test-host integrations/keyv integrations/vite-open-calls members/hosted-members storage/crash
+    timers/timers`,
   package: 'loading sizes without-room',
-  browser: 'conformance live',
-  demo: 'demo-bank',
+  browser: 'api/conformance live/live',
+  demo: 'demo/demo-bank',
 }
 
 /**
@@ -66,44 +85,83 @@ export const basic = {
 export const gated = {
   simulation: {
     without: `
-      *mutations absent-devices across-spaces additions adoption backup backup-cell backup-clocks backup-deleted-rooms
-      backup-keys backup-mistakes backup-owner backup-recovery backup-retention backup-takeover-window busy-tabs cell
-      cell-* cluster-second collections comebacks commit-kills copied-device copies crash-points damaged-*
-      discarded-data draft-batches draft-records dropped-spaces endurance faults forks full-disk groups guest-intents
-      guest-live guest-plans guest-screen guests host-full-disk host-kills host-timers hostile-relay imports
-      late-spaces level-2 levels lifetime-mutations lifetime lives locks lost-* meeting member-forks member-traffic
-      members merge merge-screen merge-waits missing-quorum move moving-adopters offline-apps old-* own-tests
-      pipelined-writes pitfalls plans prepared prepared-spaces quiescence reach reloads replacing-import
-      restored-outbox room-changes room-forms rooms rules screen servers shared-tabs shared-tabs-writes slow-*
-      snapshot* spaces successors survivors suspended switch tab-* tabs three-way-merge timers totals trace traffic
-      transactions unreachable upgrades verify-backup waste watch-all watches withdrawn-uploads witness witness-cases
-      witness-forgeries witness-limits witness-moves witness-round-trips`,
+      *mutations
+      backups/backup backups/backup-cell backups/backup-clocks backups/backup-deleted-rooms backups/backup-keys
+      backups/backup-mistakes backups/backup-owner backups/backup-recovery backups/backup-retention
+      backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
+      cells/cell cells/cell-* cells/room-changes
+      cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lives
+      cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
+      collections/collections collections/totals
+      drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
+      drafts/screen drafts/withdrawn-uploads
+      guests/guest-intents guests/guest-live guests/guest-plans guests/guest-screen guests/guests
+      guests/pipelined-writes guests/slow-*
+      hosts/host-full-disk hosts/host-kills
+      lifetime/lifetime lifetime/lifetime-mutations
+      live/slow-* live/watch-all live/watches
+      members/member-forks members/member-traffic members/members
+      network/hostile-relay network/reach network/slow-* network/traffic network/unreachable
+      presence/tab-*
+      raft/cluster-second raft/pitfalls raft/quiescence raft/snapshot*
+      releases/level-2 releases/levels releases/upgrades
+      rooms/absent-devices rooms/discarded-data rooms/meeting rooms/merge rooms/merge-screen rooms/merge-waits
+      rooms/move rooms/room-forms rooms/rooms rooms/slow-* rooms/switch rooms/three-way-merge
+      simulator/faults simulator/own-tests simulator/plans simulator/trace
+      spaces/dropped-spaces spaces/groups spaces/late-spaces spaces/lost-* spaces/spaces
+      storage/crash-points storage/damaged-* storage/full-disk
+      tabs/adoption tabs/busy-tabs tabs/moving-adopters tabs/old-* tabs/reloads tabs/shared-tabs
+      tabs/shared-tabs-writes tabs/successors tabs/tab-* tabs/tabs
+      timers/host-timers timers/timers
+      transactions/across-spaces transactions/additions transactions/commit-kills transactions/locks
+      transactions/prepared transactions/prepared-spaces transactions/transactions
+      witnesses/copied-device witnesses/waste witnesses/witness witnesses/witness-cases witnesses/witness-forgeries
+      witnesses/witness-limits witnesses/witness-moves witnesses/witness-round-trips`,
   },
   node: {
     without: `
-      *memory bench call-results cell cli cli-bench cli-documents cli-host* cli-input cli-output cli-past cli-rooms
-      cli-serve cli-simulate cli-workloads damage deploy drafts-over-releases event-loop failing-calls full-disk
-      full-room-drafts guest-attack guest-limits guest-memory held-states history-option host-backup* host-rebuild
-      host-resources host-timer-shares host-use-as hosted-fairness hosted-heap hot-reload import-columns import-documents import-order
-      level log-* member-histories member-limits member-traffic members new-collections open-cost operating operators
-      pool-writers readers released-command released-mixed released-new-server released-queries released-sync released-tickets
-      released-upgrade released-words routers/* rtc rtc-adoption rtc-conformance rtc-own-stack rule-limits rules-file runtimes
-      serve-app-errors share signaling-attack storage-gone tcp threads vite witness-heap witness-server writers`,
+      *memory
+      api/event-loop api/open-cost
+      backups/host-backup* backups/import-columns backups/import-documents backups/import-order
+      bench/bench
+      cells/cell
+      cli/cli cli/cli-bench cli/cli-documents cli/cli-host* cli/cli-input cli/cli-output cli/cli-past cli/cli-rooms
+      cli/cli-serve cli/cli-simulate cli/cli-workloads cli/serve-app-errors
+      collections/new-collections collections/operators
+      drafts/drafts-over-releases drafts/full-room-drafts
+      guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory
+      hosts/deploy hosts/host-rebuild hosts/host-resources hosts/host-use-as hosts/hosted-fairness hosts/hosted-heap
+      hosts/operating
+      integrations/hot-reload integrations/level integrations/vite
+      members/member-histories members/member-limits members/member-traffic members/members
+      network/routers/* network/rtc network/rtc-adoption network/rtc-conformance network/rtc-own-stack
+      network/signaling-attack network/tcp
+      package/runtimes
+      releases/released-command releases/released-mixed releases/released-new-server releases/released-queries
+      releases/released-sync releases/released-tickets releases/released-upgrade releases/released-words
+      rooms/share
+      rules/rule-limits rules/rules-file
+      storage/damage storage/failing-calls storage/full-disk storage/held-states storage/history-option
+      storage/log-* storage/storage-gone
+      threads/pool-writers threads/readers threads/threads threads/writers
+      timers/host-timer-shares
+      witnesses/witness-heap witnesses/witness-server`,
   },
   unit: {
     without: `
-      *mutations bench/storage checkers/list-append collections/many collections/query-phases collections/sorted-model
-      collections/words-spellings database/backup database/contended-keys demo/city-records drafts/life/exploration
-      drafts/schema-changes life/exploration mesh/nostr room/exploration platform/store-place simulation/diagram
-      storage/page-store-damage storage/shared-writer sync/machine`,
+      *mutations backups/backup bench/storage cluster/life/exploration collections/many collections/query-phases
+      collections/sorted-model collections/words-spellings demo/city-records drafts/life/exploration
+      drafts/schema-changes guests/machine network/nostr rooms/exploration simulator/checkers/list-append
+      simulator/diagram storage/page-store-damage storage/store-place threads/shared-writer
+      transactions/contended-keys`,
   },
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
   package: { without: 'bundlers doc-comments examples git-url image linked rule-types traces' },
-  browser: { only: 'conformance live migrations released*' },
-  demo: { only: 'demo-bank' },
-  chromium: { only: 'blobs tabs' },
-  firefox: { only: 'manual storage tabs' },
-  webkit: { only: 'manual storage tabs' },
+  browser: { only: 'api/conformance collections/migrations live/live releases/released*' },
+  demo: { only: 'demo/demo-bank' },
+  chromium: { only: 'api/blobs tabs/tabs' },
+  firefox: { only: 'examples/manual storage/storage tabs/tabs' },
+  webkit: { only: 'examples/manual storage/storage tabs/tabs' },
   'apps-chromium': { only: 'booking' },
   'apps-firefox': { only: '' },
 }

@@ -1,7 +1,7 @@
 /** A peer that was away for longer than the others keep their logs. */
 import { expect } from 'vitest'
 import { World, type WorldOptions } from '../../platform/simulation/world.ts'
-import { type Host, hosts } from './simulated-host.ts'
+import { type Host, hosts } from './hosts/simulated-host.ts'
 
 /** A short log, and a snapshot of many pieces. */
 export const options = { checkpointBytes: 8 * 1024, limits: { messageBytesMax: 2000 } }

@@ -1,6 +1,6 @@
 /** Puts a line with a speed, a delay and buffers without a limit before the guests of a world. */
 import type { Clock } from '../../src/platform.ts'
-import type { GuestWorld } from './guest-world.ts'
+import type { GuestWorld } from './guests/guest-world.ts'
 
 export class ShapedLine {
   readonly shape: { bytesPerMs: number; roundTripMs: number }

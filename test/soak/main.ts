@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { absence, executableOf } from '../engines/driver/installed.ts'
-import { hasMinio, minioAbsence } from '../node/minio.ts'
+import { hasMinio, minioAbsence } from '../node/backups/minio.ts'
 import { provideChromium, runJobs } from '../runner/jobs.mjs'
 import { type Job, listOf, planOf } from '../runner/plan.mjs'
 import { oneFailure } from '../runner/reports.mjs'

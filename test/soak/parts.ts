@@ -26,7 +26,7 @@ const lifetimesPerJob = 50
 
 const has = ({ path }: TestFile, pattern: RegExp): boolean =>
   pattern.test(readFileSync(join(root, 'test', path), 'utf8'))
-const isLifetime = ({ path }: TestFile): boolean => path === 'simulation/lifetime.test.ts'
+const isLifetime = ({ path }: TestFile): boolean => path === 'simulation/lifetime/lifetime.test.ts'
 const hasMutations = (file: TestFile): boolean => has(file, /mutated-bundle\.ts'/) && has(file, /mutation/i)
 
 const only = (...names: string[]): string[] => names.flatMap(name => ['--only', name])

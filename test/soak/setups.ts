@@ -2,7 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
-import { findRuntime, runtimes } from '../node/find-runtime.ts'
+import { findRuntime, runtimes } from '../node/package/find-runtime.ts'
 import type { Job } from '../runner/plan.mjs'
 import { unpackReleasedTypes } from '../runner/released-types.mjs'
 import { root } from '../runner/selection.mjs'

@@ -24,7 +24,8 @@ describe('the gate', () => {
     const kept = namesIn(all).filter(name => /released|lifetime-plans/.test(name) && !withoutStores.test(name))
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !always.includes(name))).toEqual([])
-    for (const engine of ['chromium', 'firefox', 'webkit']) expect(always).toContain(`${engine} engines/tabs.spec.ts`)
+    for (const engine of ['chromium', 'firefox', 'webkit'])
+      expect(always).toContain(`${engine} engines/tabs/tabs.spec.ts`)
   })
 
   it('adds the other files of the areas that the commits touch', () => {
@@ -34,8 +35,8 @@ describe('the gate', () => {
   })
 
   it('starts with a test that has changed', () => {
-    const [first] = namesIn(filling(['src/timers/job.ts'], ['test/node/threads.test.ts']))
-    expect(first).toBe('node node/threads.test.ts')
+    const [first] = namesIn(filling(['src/timers/job.ts'], ['test/node/threads/threads.test.ts']))
+    expect(first).toBe('node node/threads/threads.test.ts')
   })
 
   it('starts no added job that would end after 30 minutes', () => {

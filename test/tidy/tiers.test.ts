@@ -34,7 +34,7 @@ describe('the tiers', () => {
     )
     expect(untouched).toEqual(['bench', 'examples'])
     expect(runBy()).toEqual(
-      expect.arrayContaining(['browser browser/conformance.spec.ts', 'node node/open-cluster.test.ts']),
+      expect.arrayContaining(['browser browser/api/conformance.spec.ts', 'node node/cluster/open-cluster.test.ts']),
     )
   })
 
@@ -75,7 +75,7 @@ it('--only, --quick and --deep take both tiers', () => {
   expect(partsOf('--only', 'node')).toEqual(['build', 'node'])
   expect(runBy('--only', 'node')).toEqual(everything.filter(file => file.startsWith('node ')))
   expect(runBy('--quick')).toEqual(
-    everything.filter(file => /^(unit|conformance|tidy) |simulation\/cluster\.test/.test(file)),
+    everything.filter(file => /^(unit|conformance|tidy) |simulation\/raft\/cluster\.test/.test(file)),
   )
   expect(runBy('--deep')).toEqual(everything)
 })

@@ -1,6 +1,6 @@
 /**
  * One user or address that pushes against a budget of a host on loopback, for the benchmark and for
- * `test/node/hosted-fairness.test.ts`. The limits are low, so that few callers reach them.
+ * `test/node/hosts/hosted-fairness.test.ts`. The limits are low, so that few callers reach them.
  */
 import http from 'node:http'
 import { text } from 'node:stream/consumers'

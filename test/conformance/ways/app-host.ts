@@ -1,7 +1,7 @@
 /** A host of the suite's app. */
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
-import { startHost, type TestHost } from '../../node/guest-kit.ts'
+import { startHost, type TestHost } from '../../node/guests/guest-kit.ts'
 import { tasksApp } from './app.ts'
 
 /** Lets guests write everything. With narrow rights they read only what the app's queries need. */

@@ -1,4 +1,6 @@
-/** Opens the ways in that a Node process has. The browser's are in `test/browser/ways-page.ts`. */
+/**
+ * Opens the ways in that a Node process has. The browser's are in `test/browser/api/ways-page.ts`.
+ */
 
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'
 import { open } from '../../../platform/node/entry.ts'
@@ -11,7 +13,7 @@ import { shareDecodedBlobs } from '../../../src/core-ports/encoding/blobs.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
-import { startHosted } from '../../node/hosted-kit.ts'
+import { startHosted } from '../../node/hosts/hosted-kit.ts'
 import { openLoneCore, smallCacheBytes } from '../../support/lone-core.ts'
 import { serveControl } from '../../support/served-control.ts'
 import { type App, tasksApp } from './app.ts'

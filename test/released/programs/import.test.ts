@@ -1,7 +1,7 @@
 /** Files and commands of `harmonydb import` that a release has stored as they were meant. */
 import { expect } from 'vitest'
+import { csvOf, importInto, jsonOf, rulesIn } from '../../node/backups/import-kit.ts'
 import { run } from '../../node/cli-kit.ts'
-import { csvOf, importInto, jsonOf, rulesIn } from '../../node/import-kit.ts'
 import { testProgram } from './program.ts'
 
 interface Import {

@@ -3,7 +3,7 @@
  * compare runs. Two runs that agree with the model agree with each other, so a second run is needed
  * only after a violation, or where the model allows two outcomes.
  */
-import { type Build, thisBuild } from '../mixed-builds.ts'
+import { type Build, thisBuild } from '../releases/mixed-builds.ts'
 import { releaseOf } from './draw/apps.ts'
 import type { Case, Step } from './draw/cases.ts'
 import { type Decision, type Law, Violation } from './judge.ts'

@@ -3,7 +3,7 @@
  * another user writes. Some page sends those drafts, and the user makes more calls.
  */
 import type { Draft } from '../../../src/index.ts'
-import type { Build } from '../mixed-builds.ts'
+import type { Build } from '../releases/mixed-builds.ts'
 import { appOf, releaseOf } from './draw/apps.ts'
 import { callFor } from './draw/calls.ts'
 import type { Case, Step } from './draw/cases.ts'

@@ -5,7 +5,7 @@ import { groupId, type Index, index, timestamp } from '../../../src/base/ids.ts'
 import { Clients, type ClientsHost } from '../../../src/cluster/clients/clients.ts'
 import type { ReadLevel } from '../../../src/cluster/peer-types.ts'
 import { MemoryEngine } from '../../../src/storage/memory-engine.ts'
-import { HandClock } from '../database/hand-clock.ts'
+import { HandClock } from '../hand-clock.ts'
 
 const key = Uint8Array.of(40)
 

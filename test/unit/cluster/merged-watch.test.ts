@@ -6,7 +6,7 @@ import type { Watching } from '../../../src/cluster/clients/clients.ts'
 import type { WatchedCommit } from '../../../src/cluster/clients/watchers.ts'
 import { type MergedCommit, MergedWatch } from '../../../src/cluster/spaces/merged-watch.ts'
 import type { Done } from '../../../src/platform.ts'
-import { HandClock } from '../database/hand-clock.ts'
+import { HandClock } from '../hand-clock.ts'
 
 /** A space whose commits and majority are those that the test wants. */
 class Space {

@@ -21,7 +21,7 @@ import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { seedsOf } from '../../support/seeds.ts'
-import { HandClock } from '../database/hand-clock.ts'
+import { HandClock } from '../hand-clock.ts'
 
 const items = collection({
   schema: z.object({

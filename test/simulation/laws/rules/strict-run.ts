@@ -1,6 +1,6 @@
 /** The cases of one seed with strict rules. Tests also bundle this file with a planted flaw. */
 import fc from 'fast-check'
-import { thisBuild } from '../../mixed-builds.ts'
+import { thisBuild } from '../../releases/mixed-builds.ts'
 import { preload } from '../site.ts'
 import { strictRuleCases } from './draw.ts'
 import { checkRuleLaws } from './laws.ts'

@@ -3,7 +3,7 @@
  * while another user writes in the first release and in the last.
  */
 import { convertField, type Draft, deriveFields, dropField, keepMutators, renameField } from '../../../../src/index.ts'
-import type { Build } from '../../mixed-builds.ts'
+import type { Build } from '../../releases/mixed-builds.ts'
 import type { Role } from '../draw/cases.ts'
 import { Dice } from '../draw/dice.ts'
 import { inputFor } from '../draw/values.ts'

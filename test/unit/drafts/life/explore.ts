@@ -2,7 +2,7 @@
  * Searches all orders of what two tabs can do in a scene. It leaves out renumbering, tabs of former
  * releases, and a tab that is frozen while it has the outbox lock.
  */
-import { type Found, type Move, rule, search } from '../../life/kit.ts'
+import { type Found, type Move, rule, search } from '../../cluster/life/kit.ts'
 import { Memory } from './memory.ts'
 import { read } from './sender.ts'
 import { nameOf, otherUser, Tab, type Task } from './tab.ts'

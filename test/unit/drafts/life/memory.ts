@@ -4,7 +4,7 @@
  */
 import { step } from '../../../../src/drafts/life/machine.ts'
 import { type Effect, type Input, type Life, State } from '../../../../src/drafts/life/state.ts'
-import { rule } from '../../life/kit.ts'
+import { rule } from '../../cluster/life/kit.ts'
 
 /** The phases, statuses and holds that the searches have met. */
 export const reached = new Set<string>()

@@ -4,7 +4,7 @@
 import { dependentsOf, withdrawal } from '../../../../src/drafts/life/machine.ts'
 import type { Decision, Effect, Input } from '../../../../src/drafts/life/state.ts'
 import type { OutboxChange, StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
-import { rule } from '../../life/kit.ts'
+import { rule } from '../../cluster/life/kit.ts'
 import type { Memory, Source } from './memory.ts'
 import { including, type Trouble, type World } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** What two tabs share: a scene, an outbox, and a room that judges each draft that it gets. */
 import type { Life, Outcome, ShownId } from '../../../../src/drafts/life/state.ts'
 import type { OutboxChange, StoredDraft } from '../../../../src/drafts/outbox/outbox.ts'
-import { rule } from '../../life/kit.ts'
+import { rule } from '../../cluster/life/kit.ts'
 import type { Source } from './memory.ts'
 
 /** A draft that the app makes. All built-in ones write the same document. */

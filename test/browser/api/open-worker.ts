@@ -1,0 +1,14 @@
+/** An application's own worker, which opens a database as pages do. */
+import { open } from '../../../platform/browser/page/entry.ts'
+
+addEventListener('message', async ({ data }) => {
+  try {
+    const db = await open({ name: data, persist: false })
+    await db.put('lamp', 1)
+    const found = await db.get('lamp')
+    await db.close()
+    postMessage(found)
+  } catch (error) {
+    postMessage(String(error))
+  }
+})

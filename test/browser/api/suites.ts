@@ -1,0 +1,65 @@
+/** Runs the conformance suites of the database in a page, through the public entry. */
+import { open } from '../../../platform/browser/page/entry.ts'
+import type { Database } from '../../../src/api/types.ts'
+import { databaseSuite } from '../../conformance/database-suite.ts'
+import type { Opening } from '../../conformance/fresh-databases.ts'
+import { lockingSuite } from '../../conformance/locking-suite.ts'
+import { pastSuite } from '../../conformance/past-suite.ts'
+import { preparedSuite } from '../../conformance/prepared-suite.ts'
+import { transactionSuite } from '../../conformance/transaction-suite.ts'
+import { watchSuite } from '../../conformance/watch-suite.ts'
+import { type Outcome, runAll } from '../vitest-in-page.ts'
+
+let suites = 0
+/** A suite opens many databases, and V8 collects garbage whenever one allocates 64 MiB. */
+const smallCacheBytes = 4 * 1024 * 1024
+/** A database with more keys is not emptied. */
+const keysMax = 500
+
+const rules = {
+  'the database': databaseSuite,
+  transactions: (name: string, opened: Opening) => transactionSuite(name, opened, 10, 8),
+  locks: (name: string, opened: Opening) => lockingSuite(name, opened, 8),
+  'prepared transactions': preparedSuite,
+  'past versions': pastSuite,
+  watches: watchSuite,
+}
+
+/**
+ * Starting a worker takes ten times as long as most rules. So a database that a test leaves in good
+ * order is emptied and used again.
+ */
+function reused(opening: () => Promise<Database>): Opening & { close(): Promise<unknown> } {
+  const idle: Database[] = []
+  const takeBack = async (db: Database): Promise<boolean> => {
+    try {
+      if (db.status().transactions.active > 0 || (await db.prepared.list()).length > 0) return false
+      const entries = await db.scan({}, { limit: keysMax }).toArray()
+      if (entries.length === keysMax) return false
+      if (entries.length > 0) await db.batch(entries.map(({ key }) => ({ type: 'delete', key })))
+    } catch {
+      return false // The test has closed it.
+    }
+    idle.push(db)
+    return true
+  }
+  return Object.assign(async (unused: boolean) => (unused ? undefined : idle.pop()) ?? opening(), {
+    takeBack,
+    close: () => Promise.all(idle.map(db => db.close())),
+  })
+}
+
+export async function suite(
+  what: keyof typeof rules,
+  storage: 'memory' | 'indexeddb' | 'opfs',
+  where: 'worker' | 'page',
+): Promise<Outcome[]> {
+  const worker = where === 'worker' ? 'auto' : false
+  const history = what === 'past versions' ? { history: {} } : {}
+  const fresh = () => open({ name: `suite ${suites++}`, storage, worker, cacheBytes: smallCacheBytes, ...history })
+  const again = reused(fresh)
+  rules[what](`${what}: ${storage}, in the ${where}`, what === 'past versions' ? fresh : again)
+  const outcomes = await runAll()
+  await again.close()
+  return outcomes
+}

@@ -1,0 +1,256 @@
+/** The React components of the manual, exactly as they stand there, used as a visitor would. */
+import { expect, type Page, test } from '@playwright/test'
+import { build } from 'esbuild'
+import { defineRules, generateSecret, startSignalingServer } from '../../../platform/node/entry.ts'
+import { createHost } from '../../../platform/node/hosting/entry.ts'
+import { readExamples, root } from '../../examples/markdown.ts'
+import { type ProgramSite, serveProgram } from '../program-site.ts'
+
+const guides = readExamples('tsx', 'tsx page')
+const nameOf = (place: string): string => /([\w-]+)\.md/.exec(place)![1]!
+
+type Host = Awaited<ReturnType<typeof createHost>>
+
+/**
+ * Runs the samples of the guide, and then renders this JSX in their scope. It may call `open`,
+ * which is `openDatabase`. A host is served at `/db`.
+ */
+type Show = (elements: string, host?: Host) => Promise<void>
+
+/** Ada has a role in the room "shop", and a token for it. */
+async function withShop(visit: (host: Host, token: string) => Promise<void>): Promise<void> {
+  const rules = defineRules({
+    version: 1,
+    members: { write: 'deny' },
+    access: async (who, read) => ((await read.get(['role', who.id])) ? 'member' : false),
+  })
+  const host = await createHost({ dir: test.info().outputPath('rooms'), key: generateSecret(), rules })
+  try {
+    await host.rooms.create('shop')
+    await host.use('shop', db => db.put(['role', 'invite:ada'], 'editor'))
+    await visit(host, await host.use('shop', db => db.cluster.invite({ sub: 'ada' })))
+  } finally {
+    await host.close()
+  }
+}
+
+const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
+  async 'sort-and-page'(page, show) {
+    await show('<Tasks />')
+    await expect(page.locator('li')).toHaveText(['wash', 'cook'])
+    await page.getByText('Load more').click()
+    await expect(page.locator('li')).toHaveText(['wash', 'cook', 'shop'])
+    await expect(page.getByText('Load more')).toHaveCount(0)
+  },
+
+  async search(page, show) {
+    await show('<Search />')
+    await expect(page.locator('li')).toHaveText(['Café', 'bakery'])
+    await page.getByRole('searchbox').pressSequentially('bre')
+    await expect(page.locator('li')).toHaveText(['bakery'])
+  },
+
+  async 'text-fields'(page, show) {
+    const inVue = `async div => { if (div) (await import('vue')).createApp(VueName, { id: 'b' }).mount(div) }`
+    await show(`<Item id="b" /><div ref={div => void (${inVue})(div)} />`)
+    const inputs = [page.locator('input').first(), page.locator('input').nth(1)] as const
+    for (const [input, other] of [inputs, [inputs[1], inputs[0]]] as const) {
+      await expect(input).toHaveValue('Tea')
+      await input.fill('')
+      await expect(page.getByText('Enter a name')).toBeVisible()
+      await input.pressSequentially('Milk')
+      await expect(page.getByText('That name is taken')).toBeVisible()
+      await input.pressSequentially(' and oat bar ')
+      await expect(other).toHaveValue('Milk and oat bar')
+      await expect(input).toHaveValue('Milk and oat bar ')
+      await page.waitForFunction(`db.drafts.current.length === 0`)
+      await page.evaluate(`db.collections.items.update('b', { name: 'Oat bar' })`)
+      await expect(input).toHaveValue('Oat bar')
+      await input.pressSequentially('s ')
+      await expect(input).toHaveValue('Oat bars ')
+      await input.blur()
+      await expect(input).toHaveValue('Oat bars')
+      await page.evaluate(`db.draft.items.update('b', { name: 'Tea' }).committed`)
+    }
+    await page.getByLabel('Notes').pressSequentially('Green')
+    await expect.poll(() => page.evaluate(`db.collections.items.get('b')`)).toMatchObject({ notes: 'Green' })
+  },
+
+  async photos(page, show) {
+    await show('<AddPhoto note="trip" /><Gallery note="trip" />')
+    await page.setViewportSize({ width: 1600, height: 400 })
+    const buffer = await page.screenshot()
+    await page.locator('input').setInputFiles({ name: 'wide.png', mimeType: 'image/png', buffer })
+    const sizes = (images: HTMLImageElement[]) => images.map(one => `${one.naturalWidth}x${one.naturalHeight}`).sort()
+    await expect.poll(() => page.locator('img').evaluateAll(sizes)).toEqual(['1024x256', '8x8'])
+  },
+
+  async 'live-queries'(page, show) {
+    await show('<Account user="ada" />')
+    await page.getByText('Log out').click()
+    await expect(page.getByRole('link')).toHaveText('Log in')
+  },
+
+  async 'who-is-online'(page, show) {
+    await show(`<Online db={await open('board')} name={location.hash.slice(1) || 'Ada'} />`)
+    const second = await page.context().newPage()
+    await second.goto(`${page.url()}#Bob`)
+    await expect.poll(async () => (await page.locator('span').allTextContents()).sort()).toEqual(['Ada', 'Bob'])
+    await second.close()
+    await expect(page.locator('span')).toHaveText(['Ada'])
+  },
+
+  async devtools(page, show) {
+    await show('')
+    await page.getByRole('button', { name: 'Open HarmonyDB devtools' }).click()
+    await expect(page.getByRole('tab', { name: 'Keys' })).toBeVisible()
+  },
+
+  logins: (page, show) =>
+    withShop(async (host, token) => {
+      await host.use('shop', db => db.put('greeting', 'Welcome'))
+      // The page asks again at half of a token's life.
+      let session = (): unknown => host.use('shop', db => db.cluster.invite({ sub: 'ada', expiresInMs: 8000 }))
+      await page.exposeFunction('getToken', () => session())
+      const ada = '<Shop userId="ada" getToken={window.getToken} />'
+      await show(`${ada}<Shop userId="bob" getToken={async () => 'wrong'} />`, host)
+      await expect(page.locator('p').first()).toHaveText('Welcome')
+      await expect(page.getByRole('alert')).toContainText('your sign-in was not accepted')
+      session = () => null
+      await expect(page.getByText('Try again')).toBeVisible()
+      session = () => token
+      await expect(async () => {
+        await page.evaluate(`document.querySelector('button')?.click()`)
+        await expect(page.locator('p').first()).toHaveText('Welcome', { timeout: 500 })
+      }).toPass()
+    }),
+
+  permissions: (page, show) =>
+    withShop(async (host, token) => {
+      const options = JSON.stringify({ name: 'shop', cluster: { host: '/db', room: 'shop', token } })
+      await show(`<Removed db={await open(${options})} name="shop" />`, host)
+      await expect(page.getByRole('alert')).toHaveCount(0)
+      await host.use('shop', db => db.delete(['role', 'invite:ada']))
+      const stored = () => page.evaluate(`import('harmonydb').then(({ listDatabases }) => listDatabases())`)
+      expect(await stored()).toHaveLength(1)
+      await page.getByText('Delete it from this device').click()
+      await expect.poll(stored).toEqual([])
+    }),
+
+  async 'import-a-file'(page, show) {
+    const witness = { dir: test.info().outputPath('witness') }
+    let server = await startSignalingServer({ port: 0, witness })
+    try {
+      await show('<Import />')
+      await page.evaluate(`db.cluster.share({ via: '${server.url}/signal', witness: true })`)
+      await page.waitForFunction(`db.cluster.status().witness === 'ok'`)
+      await server.close()
+      await page.waitForFunction(`db.cluster.status().health === 'no-quorum'`)
+      const buffer = Buffer.from('id,text,cents\r\nb1,Rent,90000\r\nb7,Tea,\r\nb8,Soap,250\r\nb9,Tea, green,300\r\n')
+      await page.locator('input').setInputFiles({ name: 'june.csv', mimeType: 'text/csv', buffer })
+      const invalid = ['Line 3 is not valid', 'Line 5 is not valid']
+      await expect(page.getByRole('alert')).toHaveText(invalid)
+      await expect(page.getByRole('status')).toHaveText('3 expenses, 2 pending')
+
+      server = await startSignalingServer({ port: Number(new URL(server.url).port), witness })
+      await expect(page.getByRole('alert')).toHaveText([...invalid, 'b1 was imported before OK'])
+      await expect(page.getByRole('status')).toHaveText('3 expenses, 0 pending')
+      await page.getByText('OK').click()
+      await expect(page.getByRole('alert')).toHaveText(invalid)
+    } finally {
+      await server.close()
+    }
+  },
+
+  async 'sync-state'(page, show) {
+    const witness = { dir: test.info().outputPath('witness') }
+    let server = await startSignalingServer({ port: 0, witness })
+    const add = async (name: string): Promise<void> => {
+      await page.getByLabel('New item').fill(name)
+      await page.keyboard.press('Enter')
+      await expect(page.getByLabel('New item')).toHaveValue('')
+    }
+    try {
+      await show(`<SyncBadge /><Items /><Refused /><Warnings />
+        <button onClick={() => db.cluster.share({ via: '${server.url}/signal', witness: true })}>Share</button>`)
+      await expect(page.getByRole('status')).toHaveText('Only on this device')
+      await add('Milk')
+      await expect(page.getByRole('alert')).toHaveText(['That is already on the list. OK'])
+      await page.getByText('OK').click()
+      await expect(page.getByRole('alert')).toHaveCount(0)
+
+      await page.evaluate(`for (const [id, name] of [['a', 'B'], ['b', 'Rye'], ['a', 'Bu'], ['a', 'Bun']])
+        db.draft.items.update(id, { name })`)
+      await expect(page.getByRole('alert').locator('q')).toHaveText(['Bun', 'Rye'])
+      await page.getByText('OK').first().click()
+      await expect(page.getByRole('alert').locator('q')).toHaveText(['Rye'])
+      await page.getByText('OK').click()
+      await expect(page.getByRole('alert')).toHaveCount(0)
+
+      await page.getByText('Share').click()
+      await page.waitForFunction(`db.cluster.status().witness === 'ok'`)
+      await expect(page.getByRole('status')).toHaveText('Saved')
+      await server.close()
+      await expect(page.getByRole('status')).toHaveText('Offline, 0 pending')
+      await add('Tea')
+      await expect(page.locator('li')).toHaveText(['Milk', 'Tea (pending)'])
+      await add('Milk')
+      await expect(page.getByRole('alert')).toHaveText(['That is already on the list. Cancel'])
+      await page.getByText('Cancel').click()
+      await expect(page.getByRole('status')).toHaveText('Offline, 1 pending')
+
+      server = await startSignalingServer({ port: Number(new URL(server.url).port), witness })
+      await expect(page.getByRole('status')).toHaveText('Saved')
+      await expect(page.locator('li')).toHaveText(['Milk', 'Tea'])
+    } finally {
+      await server.close()
+    }
+  },
+}
+
+async function serveRendered(text: string, elements: string, host: Host | undefined): Promise<ProgramSite> {
+  const contents = `${text}
+    import { createRoot } from 'react-dom/client'
+    import { openDatabase as open } from 'harmonydb'
+    if (typeof db !== 'undefined') globalThis.db = db
+    createRoot(document.body.appendChild(document.createElement('main'))).render(<>${elements}</>)`
+  const { outputFiles } = await build({
+    stdin: { contents, loader: 'tsx', resolveDir: root },
+    alias: {
+      'harmonydb/react': `${root}dist/bindings/react.js`,
+      'harmonydb/vue': `${root}dist/bindings/vue.js`,
+      'harmonydb/devtools': `${root}dist/devtools/index.js`,
+    },
+    external: ['harmonydb'],
+    jsx: 'automatic',
+    bundle: true,
+    format: 'esm',
+    write: false,
+  })
+  const site = await serveProgram(outputFiles[0]!.text)
+  host?.attach(site.server, { path: '/db' })
+  return site
+}
+
+test('each guide with components is visited', () => {
+  expect(guides.map(({ place }) => nameOf(place)).sort()).toEqual(Object.keys(visits).sort())
+})
+
+for (const { place, text } of guides) {
+  test(`the components of ${nameOf(place)}.md work`, async ({ page }) => {
+    const errors: Error[] = []
+    page.on('pageerror', error => errors.push(error))
+    let site: ProgramSite | undefined
+    try {
+      await visits[nameOf(place)]!(page, async (elements, host) => {
+        site = await serveRendered(text, elements, host)
+        await page.goto(site.url)
+        await expect(page).toHaveTitle('done')
+      })
+      expect(errors).toEqual([])
+    } finally {
+      await page.close()
+      await site?.stop()
+    }
+  })
+}

@@ -1,0 +1,40 @@
+/** Two browsers with the built package meet at a Nostr relay on the loopback interface. */
+import { expect, type Page, test } from '@playwright/test'
+import { startRelay } from '../../support/nostr-relay.ts'
+import { serveProgram } from '../program-site.ts'
+
+const program = `
+  import { openDatabase } from 'harmonydb'
+  globalThis.db = await openDatabase({ name: 'notes', ...(location.hash === '#on-page' && { worker: false }) })`
+
+const run = (page: Page, call: string): Promise<unknown> => page.evaluate(`db.${call}`)
+
+test('two browsers meet at a Nostr relay, also after a reload', async ({ browser }) => {
+  const { relay, url, stop } = await startRelay()
+  const site = await serveProgram(program)
+  const contexts = await Promise.all([browser.newContext(), browser.newContext()])
+  try {
+    const [first, second] = await Promise.all([contexts[0].newPage(), contexts[1].newPage()])
+    await first.goto(site.url)
+    await expect(first).toHaveTitle('done')
+    await run(first, "put('note', 'from the first')")
+    await second.goto(`${site.url}#on-page`)
+    await expect(second).toHaveTitle('done')
+    const link = await run(first, `cluster.share({ via: 'nostr+${url}' })`)
+    await run(second, `cluster.join(${JSON.stringify(link)})`)
+    expect(await run(second, "get('note')")).toBe('from the first')
+
+    // The store remembers the link.
+    await second.reload()
+    await expect(second).toHaveTitle('done')
+    await expect.poll(() => run(second, 'cluster.status().health')).toBe('ok')
+    await run(second, "put('note', 'from the second')")
+    expect([await run(first, "get('note')"), relay.invalid]).toEqual(['from the second', []])
+    for (const page of [first, second]) await run(page, 'close()')
+    await expect.poll(() => relay.subscribers).toBe(0)
+  } finally {
+    await Promise.all(contexts.map(context => context.close()))
+    site.stop()
+    stop()
+  }
+})

@@ -1,0 +1,106 @@
+/** The laws of pending writes over declared steps: see docs/internals/laws.md. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
+import { seedsOf } from '../../support/seeds.ts'
+import { type Build, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { isHosted, preload } from './site.ts'
+import { type Builds, type Played, play, roleOf } from './steps/play.ts'
+
+const casesPerSeed = 100
+const played: Played[] = []
+let builds: Builds
+
+const casesOf = (seed: number): number[] => Array.from({ length: casesPerSeed }, (_, at) => seed * casesPerSeed + at)
+
+beforeAll(async () => {
+  builds = { present: thisBuild, released: await releasedBuild('0.6', preload) }
+  await preload(thisBuild)
+})
+
+afterAll(() => {
+  const drafts = played.flatMap(({ causes }) => causes)
+  const refused = drafts.filter(cause => cause !== undefined)
+  const percent = (count: number): string => `${((100 * count) / drafts.length).toFixed(2)} %`
+  const lines = [
+    `${played.length} cases, ${played.filter(({ role }) => isHosted(role)).length} through a host, ${played.filter(({ violation }) => violation).length} red`,
+    `${percent(refused.length)} of ${drafts.length} drafts were refused:`,
+    ...[...new Set(refused)].map(
+      cause => `${percent(refused.filter(one => one === cause).length).padStart(9)}  ${cause}`,
+    ),
+  ]
+  process.stdout.write(`${lines.join('\n')}\n`)
+})
+
+test.each(seedsOf(1, 5000))('the laws of steps hold for the cases of seed %i', async seed => {
+  for (const one of casesOf(seed)) played.push(await play(one, builds))
+  const own = played.slice(-casesPerSeed)
+  expect(own.flatMap(({ violation }) => violation ?? []).join('\n\n')).toBe('')
+  // A generator whose drafts are mostly refused would test little.
+  const causes = own.flatMap(one => one.causes)
+  expect(causes.filter(cause => cause !== undefined).length).toBeLessThan(causes.length / 4)
+})
+
+test.each([1661, 2560, 2668, 840010157])('the laws of steps hold for case %i, which has found a fault', async seed => {
+  expect((await play(seed, builds)).violation).toBeUndefined()
+})
+
+/** In the bundle, `flaw` names the one that is active. */
+const has = (flaw: string): string => `(globalThis as { flaw?: string }).flaw === '${flaw}'`
+
+const mutations: readonly Mutation[] = [
+  {
+    file: 'src/collections/drafted/carry.ts',
+    edits: [
+      ['names: placesAfter(', `names: ${has('names are not renamed')} ? names : placesAfter(`],
+      ['if (changing !== undefined)', `if (changing !== undefined && !(${has('dropped inputs are read')}))`],
+      ['if (isSame(expected, stored))', `if (isSame(expected, stored) || ${has('edited outputs are overwritten')})`],
+    ],
+  },
+  {
+    file: 'src/collections/drafted/parsing.ts',
+    edits: [['else outputs.push(', `else if (!(${has('inputs count as outputs')})) outputs.push(`]],
+  },
+  {
+    file: 'src/collections/drafted/carried-edit.ts',
+    edits: [['=== changed.length)', `=== changed.length || ${has('values are transformed twice')})`]],
+  },
+  {
+    file: 'src/collections/drafted/authors-change.ts',
+    edits: [['(isSwitched && ', `(isSwitched && !(${has('a new variant removes no input')}) && `]],
+  },
+]
+
+/** With the first case that finds it. If the draw changes, the search goes on from there. */
+const flaws = [
+  ['names are not renamed', 12],
+  ['dropped inputs are read', 19],
+  ['edited outputs are overwritten', 16],
+  ['inputs count as outputs', 0],
+  ['values are transformed twice', 0],
+  ['a new variant removes no input', 26],
+] as const
+
+describe('the laws of steps find a planted flaw', () => {
+  let present: Build
+  beforeAll(async () => {
+    present = await import(await bundle('test/simulation/releases/build-parts.ts', ...mutations))
+    await preload(present)
+  })
+  afterAll(removeBundles)
+
+  test.each(flaws)('%s', { timeout: 600_000 }, async (flaw, first) => {
+    const violationOf = async (seed: number, active?: string): Promise<string | undefined> => {
+      Object.assign(globalThis, { flaw: active })
+      return (await play(seed, { ...builds, present })).violation
+    }
+    // A host runs this build, and not the bundle.
+    const seeds = Array.from({ length: 2000 }, (_, at) => first + at).filter(seed => roleOf(seed) === 'alone')
+    for (const seed of seeds) {
+      const violation = await violationOf(seed, flaw)
+      if (violation === undefined) continue
+      expect(violation).toMatch(/^case \d+: (Commutes|Spares|Accepts|Real)/)
+      return expect(await violationOf(seed)).toBeUndefined()
+    }
+    expect.unreachable('no case has found it')
+  })
+})

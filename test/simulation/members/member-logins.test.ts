@@ -1,0 +1,246 @@
+/** Logins that are slow, fail for a moment, expire, or name another user, in virtual time. */
+import { expect, it } from 'vitest'
+import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
+import { coreOf, simulate } from '../../../platform/simulation/cluster.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
+import { seededRandom } from '../../../src/base/random.ts'
+import { pause } from '../../../src/core-ports/pause.ts'
+import type { Backend } from '../../../src/core-ports/ports.ts'
+import { openDrafts } from '../../../src/drafts/open-drafts.ts'
+import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import type { Device, GuestCore, GuestCoreOptions } from '../../../src/sync/client/guest-core.ts'
+import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
+import { decodeHostMessage } from '../../../src/sync/protocol/answers.ts'
+import { Replica } from '../../../src/sync/replica/replica.ts'
+import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { GuestWorld } from '../guests/guest-world.ts'
+
+const local = { consistency: 'local' } as const
+const userOf = (db: Database) => db.cluster.status().guest?.id
+
+async function scene(more: Partial<Rules> = {}) {
+  const cluster = simulate('logins')
+  const [host, phone] = [cluster.peer('host'), cluster.peer('phone')]
+  await host.open()
+  const world = new GuestWorld(cluster, 'logins')
+  const { clock } = cluster.world.process('page').platform
+  const rules: Rules = {
+    version: 1,
+    async authenticate(token) {
+      const [sub, expiresMs = 1e15, role] = token.split(' ')
+      return { sub: sub!, expiresMs: Number(expiresMs), claims: { role } }
+    },
+    access: who => (who.id.startsWith('token:') && who.claims.role !== 'viewer' ? 'member' : 'guest'),
+    calls: { role: (tx: Transaction) => tx.who.claims.role, id: (tx: Transaction) => tx.who.id },
+    ...more,
+  }
+  await cluster.run(world.serve(host, rules))
+  await cluster.run(host.db.put('note', 'hello'))
+  const seen = { welcomes: 0, healths: [] as string[] }
+  world.onBytes = (_, bytes) => {
+    if (decodeHostMessage(bytes)?.type === 'welcome') seen.welcomes++
+  }
+  const device: Device = {
+    hasReplica: async () => true,
+    noteReplica: async () => {},
+    async open(to) {
+      phone.crash()
+      await phone.start()
+      return Replica.open(coreOf(phone), to)
+    },
+  }
+  const enter = async (token: GuestCoreOptions['token']): Promise<Database> => {
+    const db = await world.member(device, clock, () => false, token)
+    const { core } = db as unknown as { readonly core: Backend }
+    core.events(event => void (event.type === 'health' && seen.healths.push(event.health)))
+    return db
+  }
+  const forMinute = (user: string, role = 'editor') => `${user} ${clock.wall() + 60_000} ${role}`
+  return { cluster, world, host, clock, seen, enter, forMinute, sleep: (ms: number) => pause(clock, ms) }
+}
+
+type Scene = Awaited<ReturnType<typeof scene>>
+
+const story = (title: string, run: (given: Scene) => Promise<void>, rules?: Partial<Rules>): void =>
+  it(title, async () => {
+    const made = await scene(rules)
+    await made.cluster.run(() => run(made), 600_000)
+  })
+
+const failures = { throws: () => Promise.reject(new Error('no login')), hangs: () => new Promise<never>(() => {}) }
+for (const [name, failure] of Object.entries(failures)) {
+  story(`CLI3 a replica opens while the login ${name}, and connects later`, async ({ enter, clock, sleep }) => {
+    await (await enter('ada')).close()
+    let token: () => Promise<string> = failure
+    const startMs = clock.now()
+    const db = await enter(() => token())
+    // The host answers, so a pending login gets the time of a handshake.
+    expect(clock.now() - startMs).toBeLessThan(name === 'hangs' ? 10_100 : 1100)
+    expect(await db.get('note', local)).toBe('hello')
+    token = async () => 'ada'
+    await sleep(25_000)
+    expect(db.cluster.status().health).toBe('ok')
+  })
+}
+
+story('a login that always takes longer than a handshake gets through', async ({ enter, sleep }) => {
+  await (await enter('ada')).close()
+  const db = await enter(() => sleep(14_000).then(() => 'ada'))
+  await sleep(30_000)
+  expect(db.cluster.status().health).toBe('ok')
+})
+
+story('CLI3 a late token of another user hides the replica', async ({ enter, sleep, world, host }) => {
+  await (await enter('ada')).close()
+  world.leave(host)
+  const db = await enter(() => sleep(3000).then(() => 'bob'))
+  await sleep(2500)
+  await expect(db.get('note', local)).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+})
+
+for (const role of ['editor', 'viewer']) {
+  story(`CLI3 with a slow line and login, the next ${role} gets in at the second opening`, async given => {
+    const { enter, sleep, world, forMinute } = given
+    await (await enter('ada')).close()
+    world.latencyMs = 1000
+    const token = () => sleep(2500).then(() => forMinute('bob', role))
+    const first = await enter(token)
+    expect(userOf(first)).toBe('token:ada')
+    // The token comes, but the host's welcome does not.
+    await sleep(2000)
+    await first.close()
+    expect(userOf(await enter(token))).toBe('token:bob')
+  })
+}
+
+story('CLI3 a late token of another user does not lock the owner out', async ({ enter, sleep, world, seen }) => {
+  await (await enter('ada')).close()
+  world.latencyMs = 60_000
+  const other = await enter(() => sleep(2500).then(() => 'bob'))
+  await sleep(2000)
+  await other.close()
+  for (const token of ['ada', failures.throws, failures.hangs]) {
+    const db = await enter(token)
+    expect(await db.get('note', local)).toBe('hello')
+    await db.close()
+  }
+  // Once the host has admitted the owner again, an opening no longer waits for the token.
+  world.latencyMs = undefined
+  await (await enter('ada')).close()
+  world.latencyMs = 1000
+  const db = await enter(() => sleep(2500).then(() => 'bob'))
+  expect([userOf(db), seen.welcomes]).toEqual(['token:ada', 2])
+})
+
+story('CLI5 `null` signs out, and the user is back when the login is', async ({ enter, sleep, world }) => {
+  let token: string | null = 'ada'
+  const db = await enter(() => token)
+  token = null
+  world.cut()
+  await sleep(40_000)
+  await expect(db.get('note', local)).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  token = 'ada'
+  await sleep(11_000)
+  expect([userOf(db), await db.get('note', local)]).toEqual(['token:ada', 'hello'])
+})
+
+story('a single `null` signs nobody out', async ({ enter, sleep, forMinute, seen }) => {
+  let asked = 0
+  await enter(() => (++asked % 2 === 1 ? null : forMinute('ada')))
+  await sleep(100_000)
+  expect(seen).toEqual({ welcomes: 1, healths: [] })
+})
+
+story('a renewal keeps the connection, also if every second one fails', async ({ enter, sleep, forMinute, seen }) => {
+  let asked = 0
+  const db = await enter(() => (++asked % 2 === 0 ? failures.throws() : forMinute('ada', `role${asked}`)))
+  await sleep(200_000)
+  expect(seen).toEqual({ welcomes: 1, healths: [] })
+  expect(await db.call.role!()).toBe('role9')
+})
+
+story('no connection outlasts its token', async ({ enter, sleep, forMinute }) => {
+  const db = await enter(forMinute('ada'))
+  await sleep(62_000)
+  await expect(db.get('note')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+})
+
+for (const [user, role, access] of [
+  ['bob', 'editor', 'member'],
+  ['ada', 'viewer', 'guest'],
+] as const) {
+  story(`CLI4 a renewal as the ${role} ${user} makes a new connection`, async ({ enter, sleep, forMinute, seen }) => {
+    const db = await enter(() => (seen.welcomes === 0 ? forMinute('ada') : forMinute(user, role)))
+    await sleep(35_000)
+    expect([seen.welcomes, userOf(db), db.cluster.status().access]).toEqual([2, `token:${user}`, access])
+  })
+}
+
+story('a renewal does not lift a block', async ({ enter, sleep, forMinute, host }) => {
+  const db = await enter(() => forMinute('ada'))
+  await sleep(35_000)
+  await host.db.cluster.revoke('token:ada')
+  await sleep(60_000)
+  await expect(db.get('note')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+})
+
+/** A tab whose token changes while it stays open. */
+async function forgottenTab({ enter, world, sleep }: Scene, token: string | null, hasDrafts = true) {
+  const db = await enter(() => token)
+  const { core } = db as unknown as { readonly core: GuestCore }
+  const random = seededRandom('outbox')
+  const outbox = await openFileOutbox(createMemoryDirectory(), random)
+  if (hasDrafts) await openDrafts(db, { core, outbox, mutators: {}, random, elsewhere: draftsOf(core) })
+  const errors: string[] = []
+  core.events(event => void (event.type === 'error' && errors.push(event.error.code)))
+  const reconnectAs = (user: string | null): Promise<void> => {
+    token = user
+    world.cut()
+    return sleep(20_000)
+  }
+  return { db, errors, reconnectAs }
+}
+
+story('a database with drafts writes nothing as another user, and reports that once', async given => {
+  const { db, errors, reconnectAs } = await forgottenTab(given, 'ada')
+  await reconnectAs('eve')
+  await reconnectAs('eve')
+  const writes = [() => db.call.id!(), () => db.put('note', 'x'), () => db.transaction(tx => tx.put('note', 'x'))]
+  for (const write of writes)
+    await expect(write()).rejects.toMatchObject({ code: 'UNAUTHORIZED', maybeCommitted: false })
+  expect([errors, await given.host.db.get('note')]).toEqual([['UNAUTHORIZED'], 'hello'])
+  await reconnectAs('ada')
+  expect([await db.call.id!(), errors]).toEqual(['token:ada', ['UNAUTHORIZED']])
+})
+
+for (const [title, first, next, hasDrafts, id] of [
+  ['a user who has signed out calls as a visitor', 'ada', null, true, /^visitor:/],
+  ['a visitor who has signed in calls as that user', null, 'ada', true, /^token:ada/],
+  ['a database without drafts follows its token', 'ada', 'eve', false, /^token:eve/],
+] as const) {
+  story(title, async given => {
+    const { db, errors, reconnectAs } = await forgottenTab(given, first, hasDrafts)
+    await reconnectAs(next)
+    expect(await db.call.id!()).toMatch(id)
+    expect(errors).toEqual(hasDrafts ? ['UNAUTHORIZED'] : [])
+  })
+}
+
+story(
+  'live results of a member are back with the session, also those that have lost their listener',
+  async given => {
+    const { db, reconnectAs } = await forgottenTab(given, 'ada')
+    const note = (name: string) => db.live([name], state => state.get('note'))
+    const [kept, dropped] = [note('kept'), note('dropped')]
+    kept.subscribe(() => {})
+    const stop = dropped.subscribe(() => {})
+    await dropped.ready
+    await reconnectAs(null)
+    expect([kept.error, dropped.error]).toMatchObject([{ code: 'FORBIDDEN' }, { code: 'FORBIDDEN' }])
+    stop()
+    await reconnectAs('ada')
+    expect([kept.current, kept.error, note('dropped').error]).toEqual(['hello', undefined, undefined])
+    expect(await note('dropped').ready).toBe('hello')
+  },
+  { access: who => who.id.startsWith('token:') && 'member' },
+)

@@ -1,0 +1,112 @@
+/** `db.presence` in the simulator. `presence.test.ts` is about the announcements of the mesh. */
+import { pathToFileURL } from 'node:url'
+import { afterAll, expect, test } from 'vitest'
+import { simulate } from '../../../platform/simulation/cluster.ts'
+import { bundle, expectToApply, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
+import { isDeep, seedsOf } from '../../support/seeds.ts'
+import { Device, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
+import { cases, statesAt, wavesAt } from './tab-presence-cases.ts'
+
+for (const [title, run] of Object.entries(cases)) test(title, run)
+
+test('all lists converge after crashes, freezes and cuts, and no message comes twice', async () => {
+  for (const seed of seedsOf(2, 100)) {
+    const cluster = simulate(`presence ${seed}`)
+    const random = cluster.world.random('faults')
+    const peers = await cluster.peers(4)
+    const waves = peers.map(({ db }) => wavesAt(db))
+    const isFrozen = (peer: { name: string }) =>
+      cluster.world.processes.some(one => one.name === peer.name && one.frozen)
+    const states = new Map<object, number>()
+    for (let step = 1; step <= 40; step++) {
+      const [peer, other] = [random.pick(peers), random.pick(peers)]
+      const fault = random.below(12)
+      if (fault === 0) peer.freeze()
+      if (fault === 1 && peer !== other) cluster.cut(peer.name, other.name)
+      if (fault === 2) cluster.changeAddress(peer.name)
+      if (fault === 3) cluster.heal()
+      if (fault === 4) {
+        peer.crash()
+        waves.push(wavesAt(await peer.open()))
+        peer.enter().catch(() => {})
+        states.delete(peer)
+      } else if (fault > 4 && isFrozen(peer)) peer.thaw()
+      else if (fault > 4) {
+        const isLeaving = random.chance(0.2)
+        peer.db.presence.set(isLeaving ? null : step)
+        peer.db.presence.send('wave', step)
+        if (isLeaving) states.delete(peer)
+        else states.set(peer, step)
+      }
+      await cluster.advance(random.pick([5, 50, 500, 3_000]))
+    }
+    cluster.heal()
+    for (const peer of peers) if (isFrozen(peer)) peer.thaw()
+    // A join that has failed during a fault is not repeated by itself.
+    await cluster.advance(60_000)
+    for (const peer of peers) if (peer.db.cluster.status().room === undefined) await peer.join()
+    await cluster.advance(10_000)
+    for (const { db } of peers) expect(statesAt(db)).toEqual([...states.values()].sort())
+    for (const heard of waves) expect(heard).toEqual([...new Set(heard)])
+  }
+})
+
+test('LEVEL8 a peer of 0.2 is sent nothing of presence', async () => {
+  const cluster = simulate('old peer')
+  const old = await new Device(cluster, 'old', {}).start(await releasedBuild('0.2'))
+  const devices = [
+    await new Device(cluster, 'a', {}).start(thisBuild),
+    await new Device(cluster, 'b', {}).start(thisBuild),
+  ]
+  old.events.length = 0
+  for (const { db, name } of devices) db.presence.set(name)
+  await cluster.advance(20_000)
+  for (const { db } of devices) expect(db.presence.live().current).toHaveLength(2)
+  expect(old.events.filter(({ type }) => type === 'error')).toEqual([])
+  expect(old.status.health).toBe('ok')
+})
+
+const mutation = (file: string, from: string, to: string): Mutation => ({ file: `src/${file}.ts`, edits: [[from, to]] })
+
+/** By the beginning of the title of the case that has to fail. */
+const mutations: readonly (readonly [string, Mutation])[] = [
+  ['PRESENCE1 moves', mutation('presence/limits', 'sayEveryMs = 40', 'sayEveryMs = 1')],
+  [
+    'PRESENCE3',
+    mutation('presence/hub', 'links !== undefined || neighbours.some(other => needsRelay(other, to))', 'true'),
+  ],
+  ['PRESENCE4', mutation('presence/hub', 'hops === 1 && needsRelay(to, from)', 'false')],
+  ['PRESENCE4', mutation('presence/roster', 'messages.filter(message => this.isNew(message))', '[...messages]')],
+  ['PRESENCE5', mutation('presence/hub', 'if (frame.isBroken) from.backlog.restart(this.ids())', '')],
+  ['PRESENCE6 shared', mutation('presence/hub', '++session.quietTicks >= silentTicks', '++session.quietTicks < 0')],
+  ['PRESENCE6 shared', mutation('presence/roster', 'nowMs + graceMs[why]', 'nowMs')],
+  ['PRESENCE6 a peer', mutation('presence/roster', 'this.lose(id, why, nowMs)', "this.lose(id, 'lost', nowMs)")],
+  ['PRESENCE6 a silent', mutation('presence/limits', 'silent: 400', 'silent: 0')],
+  ['PRESENCE6 a silent', mutation('cluster/links', "cause === 'silent'", 'false')],
+  ['PRESENCE8', mutation('database/presence/tab', 'this.isStateDue ||= this.serial > 0', '')],
+  ['PRESENCE9 a removed', mutation('sync/server/presence-session', 'isLost ? lost : left', 'lost')],
+  [
+    'PRESENCE9 a guest has',
+    mutation('sync/server/session-requests', 'floodBudget(presenceRequestsPerSecond)', 'floodBudget(0)'),
+  ],
+  ['PRESENCE9 a guest has', mutation('sync/protocol/presence-id', 'string => hexEncode', 'string => key ?? hexEncode')],
+  ['PRESENCE9 a guest takes', mutation('sync/rules/presence-rule', "= this.access === 'member'", '= true')],
+  [
+    'PRESENCE11 nothing passes after',
+    mutation('sync/server/presence-session', ', this.guest.rights.reach(version)', ''),
+  ],
+  ['PRESENCE11 nothing passes a host', mutation('sync/server/read-barrier', "'linearizable'", "'local'")],
+  ['PRESENCE11 the last', mutation('sync/server/presence-session', 'void last.then(run)', 'run()')],
+  ['PRESENCE10', mutation('sync/rules/presence-rule', ' || Object.keys(others).length > 0', '')],
+]
+
+afterAll(removeBundles)
+
+test.each(mutations)('%s notices a mutation', async (beginning, one) => {
+  expectToApply(one)
+  if (!isDeep) return
+  const script = await bundle('test/simulation/presence/tab-presence-cases.ts', one)
+  const mutated: typeof cases = (await import(pathToFileURL(script).href)).cases
+  const [, run] = Object.entries(mutated).find(([title]) => title.startsWith(beginning))!
+  await expect(run()).rejects.toThrow('expected')
+})

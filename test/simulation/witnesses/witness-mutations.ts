@@ -1,0 +1,222 @@
+/** Breaks each rule and hard case of the witness (`docs/internals/witness.md`). */
+import type { Mutation } from '../../support/mutated-bundle.ts'
+import type { NamedTests } from '../../support/mutated-tests.ts'
+
+export interface WitnessMutation extends Mutation {
+  readonly name: string
+  readonly foundBy: NamedTests
+}
+
+export const witnessMutations: readonly WitnessMutation[] = [
+  {
+    name: 'WIT1 the witness answers before its write is durable',
+    foundBy: ['simulation/witnesses/witness-cases', 'WIT1'],
+    file: 'src/witness/server/room.ts',
+    edits: [
+      [
+        'await this.store.save(before.head, head, rows)',
+        "const saved = this.store.save(before.head, head, rows); if (rows[0]?.key[0] !== 'entry') await saved",
+      ],
+    ],
+  },
+  {
+    name: 'WIT1 the witness forgets its vote',
+    foundBy: ['golden/witness/witness', 'votes'],
+    file: 'src/witness/server/log.ts',
+    edits: [['term: now, vote, lastIndex, termRuns }', 'lastIndex, termRuns }']],
+  },
+  {
+    name: 'WIT2 all pulled entries count as committed',
+    foundBy: ['simulation/witnesses/witness-cases', 'WIT2'],
+    file: 'src/raft/witnessed.ts',
+    edits: [['commitThrough(state, commit)', 'commitThrough(state, prev.index + entries.length)']],
+  },
+  {
+    name: 'WIT3 a commit does not wait for the disk of the leader',
+    foundBy: ['golden/witness/witness', 'commits'],
+    file: 'src/raft/leader.ts',
+    edits: [['Math.min(own, state.peers.matchReached())', 'state.peers.matchReached()']],
+  },
+  {
+    name: 'WIT3 the leader confirms its own reads',
+    foundBy: ['simulation/witnesses/witness-cases', 'WIT3'],
+    file: 'src/raft/raft.ts',
+    edits: [
+      [
+        'knowsCommit(state) && isSoleVoter(state)',
+        'knowsCommit(state) && (isSoleVoter(state) || state.configurations.mayWitnessVote)',
+      ],
+    ],
+  },
+  {
+    name: 'WIT4 the first chunk replaces the entries',
+    foundBy: ['simulation/witnesses/witness-cases', 'WIT4'],
+    file: 'src/witness/server/room.ts',
+    edits: [['if (data.length === chunkBytes)', 'if (false)']],
+  },
+  {
+    name: 'WIT5 the witness gets plain text',
+    foundBy: ['simulation/witnesses/witness-forgeries', 'no key, value'],
+    file: 'src/cluster/witness/keys.ts',
+    edits: [
+      ['xchacha20poly1305(this.key, nonce, encodeText(place)).encrypt(content)', 'content, new Uint8Array(16)'],
+      ['return xchacha20poly1305(', 'return bytes.slice(nonceBytes, -16) ?? xchacha20poly1305('],
+    ],
+  },
+  {
+    name: 'WIT5 an entry is not bound to its place',
+    foundBy: ['simulation/witnesses/witness-forgeries', '%s'],
+    file: 'src/cluster/witness/keys.ts',
+    edits: [[` \${prev.index + 1} \${term} \${prev.term}`, '']],
+  },
+  {
+    name: 'WIT5 the witness checks no signature',
+    foundBy: ['simulation/witnesses/witness-forgeries', 'without the secret'],
+    file: 'src/witness/access.ts',
+    edits: [['isSignature(signature,', 'true || isSignature(signature,']],
+  },
+  {
+    name: 'WIT6 a device ignores that its commits are missing',
+    foundBy: ['simulation/witness', 'is lost until'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['if (isBinding) {', 'if (false) {']],
+  },
+  {
+    name: 'WIT7 the witness votes before it has a snapshot',
+    foundBy: ['simulation/witnesses/witness-moves', 'the devices vote until'],
+    file: 'src/cluster/voters/witness-moves.ts',
+    edits: [['!isVoter && isReady', '!isVoter']],
+  },
+  {
+    name: 'WIT7 a copy from before the move goes on',
+    foundBy: ['simulation/witnesses/witness-moves', 'before the move follows'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['term < this.log.last.term && this.hasMissedMove', 'false']],
+  },
+  {
+    name: 'WIT8 an address creates any number of rooms',
+    foundBy: ['simulation/witnesses/witness-limits', 'so many new rooms'],
+    file: 'src/witness/server/service.ts',
+    edits: [['if (budget.take(nowMs))', 'if (true)']],
+  },
+  {
+    name: 'case 1: a device with a leader takes an answer',
+    foundBy: ['golden/witness/witness', 'late-answers'],
+    file: 'src/raft/witnessed.ts',
+    edits: [['if (state.leader !== undefined) return false', '']],
+  },
+  {
+    name: 'case 1: an answer replaces a newer log',
+    foundBy: ['golden/witness/witness', 'late-answers'],
+    file: 'src/raft/witnessed.ts',
+    edits: [['!isAhead || ', '']],
+  },
+  {
+    name: 'case 1: a device replaces an entry within the term',
+    foundBy: ['golden/witness/witness', 'late-answers'],
+    file: 'src/raft/witnessed.ts',
+    edits: [['mayHaveLaterLeader &&', 'false &&']],
+  },
+  {
+    name: 'case 2: all candidates draw the same term',
+    foundBy: ['simulation/witnesses/witness-cases', 'case 2'],
+    file: 'src/raft/drawn-terms.ts',
+    edits: [['(random % (epochs - 1))', '0']],
+  },
+  {
+    name: 'case 2: a device installs a snapshot of any history',
+    foundBy: ['simulation/witnesses/witness-cases', 'case 2'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['shareHistory(own, position)', 'true']],
+  },
+  {
+    name: 'case 3: a recovery replaces any log',
+    foundBy: ['simulation/witnesses/witness-cases', 'two recoveries'],
+    file: 'src/witness/server/uploads.ts',
+    edits: [['next.replaces !== log?.id', 'false']],
+  },
+  {
+    name: 'case 3: a device follows a staler recovery',
+    foundBy: ['simulation/witness', 'a staler one'],
+    file: 'src/cluster/witness/finding.ts',
+    edits: [['hasAllCommands(position, own)', 'true']],
+  },
+  {
+    name: 'case 4: a device uses any server that answers',
+    foundBy: ['simulation/witnesses/witness-moves', 'a second server'],
+    file: 'src/cluster/witness/finding.ts',
+    edits: [['if (named !== undefined)', 'if (named?.report !== undefined)']],
+  },
+  {
+    name: 'case 5: a removal leaves no tombstone of its own',
+    foundBy: ['simulation/witnesses/witness-moves', 'a sleeper learns'],
+    file: 'src/witness/server/room.ts',
+    edits: [["this.erase('removed')", "this.erase('deleted')"]],
+  },
+  {
+    name: 'case 5: the log is erased before its removal is committed',
+    foundBy: ['simulation/witnesses/witness-moves', 'a sleeper learns'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['if (changePending || ', 'if (']],
+  },
+  {
+    name: 'case 6: the leader appends what does not fit',
+    foundBy: ['simulation/witnesses/witness-limits', 'each write of a burst'],
+    file: 'src/cluster/group.ts',
+    edits: [['host.witness?.refusalOf(', 'undefined?.(']],
+  },
+  {
+    name: 'case 6: the witness has no reserve',
+    foundBy: ['simulation/witnesses/witness-limits', 'both delete and add'],
+    file: 'src/witness/wire.ts',
+    edits: [['export const reserveOf =', 'export const reserveOf = () => 0, unused =']],
+  },
+  {
+    name: 'case 7: a leader does not admit itself',
+    foundBy: ['simulation/witnesses/witness-cases', 'admits itself'],
+    file: 'src/cluster/voters/membership-controller.ts',
+    edits: [['if (isWitnessed(configuration)) ids.add(self)', '']],
+  },
+  {
+    name: 'case 7: the witness inherits the leadership',
+    foundBy: ['golden/witness/witness', 'votes'],
+    file: 'src/raft/leader.ts',
+    edits: [['id !== current.witness?.id && ', '']],
+  },
+  {
+    name: 'case 7: a higher level is not reported',
+    foundBy: ['simulation/witnesses/witness-cases', 'higher level'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['decoded?.ok !== false', 'true']],
+  },
+  {
+    name: 'case 8: a device takes over at once',
+    foundBy: ['simulation/witnesses/witness-cases', 'few elections'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['const patienceMs = 8000', 'const patienceMs = 0']],
+  },
+  {
+    name: 'case 8: the promise outlasts the silence of the leader',
+    foundBy: ['simulation/witnesses/witness-cases', 'silent leader'],
+    file: 'src/witness/server/leadership.ts',
+    edits: [['holder.arrivals > arrivals', 'true']],
+  },
+  {
+    name: 'case 9: an upload begins anew',
+    foundBy: ['simulation/witnesses/witness-cases', 'the upload of'],
+    file: 'src/peer-core/witness/transfer.ts',
+    edits: [['if (!this.isSpooled(witness)) await', 'await']],
+  },
+  {
+    name: 'case 9: a download begins anew',
+    foundBy: ['simulation/witnesses/witness-cases', 'the download of'],
+    file: 'src/peer-core/witness/transfer.ts',
+    edits: [['if (spool.manifest?.snapshot !== snapshot) await', 'await']],
+  },
+  {
+    name: 'case 9: no snapshot is retained',
+    foundBy: ['simulation/witnesses/witness-cases', 'retains a snapshot'],
+    file: 'src/witness/server/uploads.ts',
+    edits: [['isWithin(dayMs, download)', 'false']],
+  },
+]
