@@ -1,69 +1,100 @@
 /**
- * The features for `npm test -- --area NAME`. A test file belongs to an area if a word of its path
- * below `test/` begins with one of the terms, which are regular expressions. A file may be in
- * several areas. One that the gate may leave out is in at least one, or it would never run there.
- * @type {Record<string, string>}
+ * The features for `npm test -- --area NAME`. A file belongs to an area if it lies in a folder of
+ * that name. By the areas of changed sources, the gate finds their tests.
  */
-export const areas = {
-  api: `database conformance/ways browser/ways rpc open peek blobs fuzz/keys values unit/base first-results
-    event-loop`,
-  backups: 'backup import restore csv',
-  bench: 'bench',
-  cells: 'cell mux',
-  cli: 'cli\\b command-line control serve\\b',
-  cluster: `cluster life/ lives membership adopt join comebacks successors survivors divergence discarded old-copies
-    forks missing-quorum lone-peer lost-disks damaged-member quiescence reach unreachable suspended servers
-    endurance`,
-  collections: 'collections document queries totals words migration operators',
-  demo: 'demo',
-  drafts: `lifetime laws draft kept-mutators withdrawn screen offline simulation/rules apps/notes engines/shared-tabs
-    node/members`,
-  encryption: 'encrypt',
-  examples: 'apps/ examples manual tutorial booking guide- site\\b',
-  guests: 'guest unit/sync rule claims call- pipelined',
-  hosts: 'host(?!ile) cell room-changes operating rules-rollback deploy key-server',
-  integrations: 'bindings devtools vite node/level keyv hot-update hot-reload service-worker',
-  live: 'live\\b watch bindings first-results conformance/queries',
-  members: 'members\\b member- engines/device database-names simulation/copies golden/copy households',
-  network: `mesh rtc webrtc signaling nostr tcp relay routers endpoint meeting frames messages slow-lines slow-clients
-    traffic other-libraries`,
-  package: 'package built-worker worker-file early-start runtimes',
-  presence: 'presence',
-  raft: 'raft snapshot pitfalls membership simulation/cluster simulation/mutations quiescence throttled-leader',
-  releases: 'released levels level-2 upgrade',
-  rooms: 'room merge\\b share\\b sharing link\\b join move switch copied-device absent-devices',
-  simulator: 'unit/simulation plans trace own-tests simulation/platform simulation/faults simulate workloads',
-  spaces: 'spaces space-clients database-space groups commit\\b',
-  storage: `failing-calls storage peer-files store\\b opfs crash damage disk log- recover deleting databases
-    checkpoints history past held-states node/memory`,
-  tabs: 'tab\\b tabs slots adopt reloads',
-  threads: 'threads readers writers shared-reader shared-writer parallel-batch',
-  timers: 'timers',
-  transactions: 'transaction locks commit\\b prepared bank across-spaces additions contended checkers inner-writes',
-  witnesses: 'witness waste',
-}
+export const areas = `
+  api backups bench cells cli cluster collections demo drafts encryption examples guests hosts integrations laws
+  lifetime live members network package presence raft releases rooms rules simulator spaces storage tabs threads
+  timers transactions witnesses`
+  .trim()
+  .split(/\s+/)
 
 /**
- * A source file belongs to areas by the same terms, and to those of its folders here.
+ * Further areas of the paths that begin like this. Sources lie in folders by layer, and the small
+ * kinds of tests have no folders by feature.
  * @type {Record<string, string>}
  */
-export const areasOfFolders = {
-  'integrations/': 'integrations',
-  'platform/browser/': 'api tabs',
-  'platform/memory/': 'api',
-  'platform/network/': 'network',
-  'platform/node/': 'api',
-  'platform/node/metrics/': 'hosts',
-  'platform/simulation/': 'simulator',
-  'src/api/': 'api package',
-  'src/assembly/': 'api',
-  'src/base/': 'api',
-  'src/core-ports/': 'api',
-  'src/index.ts': 'api package',
-  'src/platform.ts': 'network storage',
-  'src/peer-core/': 'api rooms',
-  'src/sync/': 'guests members',
-  'tools/runs/': 'simulator',
+export const areasOfPaths = {
+  'deploy/': 'hosts',
   'docs/': 'examples',
+  'integrations/bindings/': 'live',
+  'platform/browser/': 'api tabs',
+  'platform/browser/page/drafts': 'drafts',
+  'platform/browser/page/early-start': 'package',
+  'platform/browser/page/encryption': 'encryption',
+  'platform/browser/page/guest': 'guests',
+  'platform/browser/page/nostr': 'network',
+  'platform/browser/page/rtc': 'network',
+  'platform/browser/page/shared-outbox': 'drafts',
+  'platform/browser/worker/signaling/': 'network',
+  'platform/memory/': 'api',
+  'platform/node/': 'api',
+  'platform/node/control/': 'cli',
+  'platform/node/hosting/': 'hosts',
+  'platform/node/hosting/buckets/': 'backups',
+  'platform/node/metrics/': 'hosts',
+  'platform/node/pool-thread': 'threads',
+  'platform/node/rtc/': 'network',
+  'platform/node/signaling/': 'network',
+  'platform/node/tcp/': 'network',
+  'platform/node/witness/': 'witnesses',
+  'platform/simulation/': 'simulator',
   'scripts/': 'package',
+  'scripts/release/': 'releases',
+  'site/': 'examples',
+  'src/api/': 'package',
+  'src/assembly/': 'api',
+  'src/backup/': 'backups',
+  'src/base/': 'api',
+  'src/cluster/witness/': 'witnesses',
+  'src/collections/': 'laws',
+  'src/collections/drafted/': 'drafts',
+  'src/collections/transfer/': 'backups',
+  'src/core-ports/': 'api',
+  'src/database/': 'api',
+  'src/database/backup/': 'backups',
+  'src/database/encryption': 'encryption',
+  'src/database/merge/': 'rooms',
+  'src/database/transaction/': 'transactions',
+  'src/database/watch/': 'live',
+  'src/drafts/': 'laws lifetime',
+  'src/host/': 'hosts',
+  'src/host/backup/': 'backups',
+  'src/host/cell/': 'cells',
+  'src/index.ts': 'api package',
+  'src/locks/': 'transactions',
+  'src/mesh/': 'network',
+  'src/peer-core/': 'api rooms',
+  'src/peer-core/witness/': 'witnesses',
+  'src/peer-files/': 'storage',
+  'src/platform.ts': 'network storage',
+  'src/raft-group/': 'raft',
+  'src/raft-group/additions/': 'transactions',
+  'src/rpc/': 'api',
+  'src/sync/': 'guests members',
+  'src/sync/rules/': 'laws',
+  'src/sync/server/': 'rules',
+  'src/two-phase-commit/': 'spaces transactions',
+  'src/witness/': 'witnesses',
+  'test/apps/': 'examples',
+  'test/conformance/database': 'api',
+  'test/conformance/endpoint': 'network',
+  'test/conformance/prepared': 'transactions',
+  'test/conformance/queries/': 'collections live',
+  'test/conformance/slots': 'tabs',
+  'test/conformance/storage': 'storage',
+  'test/conformance/ways/': 'api',
+  'test/golden/guest': 'guests',
+  'test/golden/levels/': 'releases',
+  'test/golden/two-phase-commit/': 'transactions',
+  'test/golden/witness': 'witnesses',
+  'test/released/': 'releases',
+  'tools/checkers/': 'simulator transactions',
+  'tools/runs/': 'simulator',
 }
+
+/** @param {string} path From the root. */
+export const areasOf = path => [
+  ...areas.filter(area => `/${path}`.includes(`/${area}/`)),
+  ...Object.entries(areasOfPaths).flatMap(([start, names]) => (path.startsWith(start) ? names.split(' ') : [])),
+]

@@ -4,9 +4,9 @@
  */
 // @ts-check
 import { spawnSync } from 'node:child_process'
-import { areas, areasOfFolders } from './areas.mjs'
+import { areasOf } from './areas.mjs'
 import { batchesOf, secondsOf } from './durations.mjs'
-import { hasTerm, isGated, root, wordsOf } from './selection.mjs'
+import { isGated, root, wordsOf } from './selection.mjs'
 
 /** @import { Job, TestFile } from './plan.mjs' */
 
@@ -31,12 +31,6 @@ export function gateJobs(parts, commits = newestCommits()) {
   ]
 }
 
-/** @param {string} path From the root. */
-export const areasOf = path => [
-  ...Object.entries(areas).flatMap(([area, terms]) => (wordsOf(terms).some(term => hasTerm(term, path)) ? area : [])),
-  ...Object.entries(areasOfFolders).flatMap(([folder, names]) => (path.startsWith(folder) ? wordsOf(names) : [])),
-]
-
 /**
  * Changed test files come first. The others follow by the weight of the commits in their areas, per
  * second that they take. A commit weighs less if it is older, and if it touches more areas.
@@ -60,9 +54,11 @@ function touchedBy(commits, files) {
     .map(({ file }) => file)
 }
 
-function newestCommits() {
-  const args = ['log', `-${commitsMax}`, '--no-merges', '--name-only', '--format=%x00']
-  const { status, stdout, stderr, error } = spawnSync('git', args, { cwd: root, encoding: 'utf8' })
+/** Moved files do not count: hundreds of them would hide the tests that have changed. */
+export function newestCommits(cwd = root) {
+  const withoutMoves = ['--find-renames', '-l0', '--diff-filter=r']
+  const args = ['log', `-${commitsMax}`, '--no-merges', ...withoutMoves, '--name-only', '--format=%x00']
+  const { status, stdout, stderr, error } = spawnSync('git', args, { cwd, encoding: 'utf8' })
   if (status !== 0)
     throw new Error(`--gate needs the newest commits, but git failed: ${error?.message ?? stderr.trim()}`)
   return stdout.split('\0').slice(1).map(wordsOf)

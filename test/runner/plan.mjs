@@ -65,8 +65,8 @@ export const help = `npm test -- [options]
   --extended    run the rest, and the checks; with --basic, everything
   --gate        run what CI runs, within 30 minutes: the checks, all but the slow files,
                 the releases, each browser, and then the areas of the newest commits
-  --area NAME   run all kinds of tests of one feature; repeatable. Areas:
-                ${wrapped(Object.keys(areas))}
+  --area NAME   run one feature's folder in each kind of test; repeatable. Areas:
+                ${wrapped(areas)}
   --only PART   run one part and the builds that it needs; repeatable. Parts:
                 ${wrapped(allParts)}
   --quick       run types, lint, tidy rules, unit and conformance tests and a few simulated
@@ -102,7 +102,7 @@ export function planOf(args) {
     },
   })
   for (const name of values.only) if (!Object.hasOwn(parts, name)) throw new Error(`unknown part ${name}`)
-  for (const name of values.area) if (!Object.hasOwn(areas, name)) throw new Error(`unknown area ${name}`)
+  for (const name of values.area) if (!areas.includes(name)) throw new Error(`unknown area ${name}`)
   if (values.deep && (values.gate || values.record)) throw new Error('--gate and --record do not work with --deep')
   const only = [...values.only, ...(values.quick ? quickParts : [])]
   const named = tiers.filter(tier => values[tier])

@@ -4,7 +4,7 @@
  */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { areas } from './areas.mjs'
+import { areasOf } from './areas.mjs'
 import { basic, gated } from './tiers.mjs'
 
 export const root = join(import.meta.dirname, '../..')
@@ -55,9 +55,6 @@ export const wordsOf = list => list.match(/\S+/g) ?? []
 export const isNamedBy = (pattern, project, path) =>
   new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(paths[project].exec(path)[1])
 
-/** Whether a word of the path begins with this term of `areas.mjs`. */
-export const hasTerm = (term, path) => new RegExp(`\\b${term}`).test(path)
-
 const isListed = (list, project, path) => wordsOf(list).some(pattern => isNamedBy(pattern, project, path))
 
 const tierOf = (project, path) => (isListed(basic[project] ?? '', project, path) ? 'basic' : 'extended')
@@ -74,8 +71,8 @@ export function isGated({ project, path }) {
  * @param {{ tiers?: readonly string[], areas?: readonly string[] }} wanted Without areas: any file.
  */
 export function filesOf(project, wanted = {}, among = testFiles) {
-  const terms = (wanted.areas ?? []).flatMap(area => wordsOf(areas[area]))
+  const { areas = [] } = wanted
   return among
     .filter(path => paths[project].test(path) && (wanted.tiers ?? tiers).includes(tierOf(project, path)))
-    .filter(path => terms.length === 0 || terms.some(term => hasTerm(term, path)))
+    .filter(path => areas.length === 0 || areasOf(`test/${path}`).some(area => areas.includes(area)))
 }

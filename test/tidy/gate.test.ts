@@ -1,11 +1,13 @@
 /** What the gate always runs, and how it spends the rest of its time. */
-import { readdirSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
-import { areas, areasOfFolders } from '../runner/areas.mjs'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { areas, areasOf, areasOfPaths } from '../runner/areas.mjs'
 import { nameOf, secondsOf } from '../runner/durations.mjs'
-import { areasOf, gateJobs } from '../runner/gate.mjs'
+import { gateJobs, newestCommits } from '../runner/gate.mjs'
 import { inLanes } from '../runner/lanes.mjs'
 import { type Job, planOf } from '../runner/plan.mjs'
 import { isGated, root, wordsOf } from '../runner/selection.mjs'
@@ -39,6 +41,23 @@ describe('the gate', () => {
     expect(first).toBe('node node/threads/threads.test.ts')
   })
 
+  it('takes no moved file for a changed one', () => {
+    const cwd = mkdtempSync(join(tmpdir(), 'harmonydb-gate-'))
+    onTestFinished(() => rmSync(cwd, { recursive: true }))
+    const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false'].flatMap(one => [
+      '-c',
+      one,
+    ])
+    const git = (...args: string[]) => execFileSync('git', [...settings, ...args], { cwd, stdio: 'pipe' })
+    git('init')
+    writeFileSync(join(cwd, 'first.ts'), 'text')
+    git('add', '.')
+    git('commit', '-m', 'Add')
+    git('mv', 'first.ts', 'second.ts')
+    git('commit', '-m', 'Move')
+    expect(newestCommits(cwd).flat()).toEqual(['first.ts'])
+  })
+
   it('starts no added job that would end after 30 minutes', () => {
     const ends = filling(['src/drafts/drafts.ts']).map(job => job.startByMs! + 1000 * secondsOf(job.files))
     expect(ends).not.toEqual([])
@@ -53,7 +72,7 @@ describe('the gate', () => {
     const tests = all.flatMap(({ files }) => files.filter(file => !isGated(file)).map(({ path }) => `test/${path}`))
     const lost = [...sources, ...tests].filter(path => areasOf(path).length === 0)
     expect(lost, 'test/runner/areas.mjs').toEqual([])
-    expect(Object.keys(areas)).toEqual(expect.arrayContaining(Object.values(areasOfFolders).flatMap(wordsOf)))
+    expect(areas).toEqual(expect.arrayContaining(Object.values(areasOfPaths).flatMap(wordsOf)))
   })
 })
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { areas } from '../runner/areas.mjs'
 import { planOf } from '../runner/plan.mjs'
-import { filesOf, hasTerm, isGated, isNamedBy, projects, testFiles, wordsOf } from '../runner/selection.mjs'
+import { filesOf, isGated, isNamedBy, projects, testFiles, wordsOf } from '../runner/selection.mjs'
 import { basic, gated } from '../runner/tiers.mjs'
 
 const partsOf = (...args: string[]): string[] => planOf(args).jobs.map(({ name }) => name)
@@ -29,10 +29,10 @@ describe('the tiers', () => {
   })
 
   it('let npm test touch every feature, Chromium, and three real peers', () => {
-    const untouched = Object.keys(areas).filter(area =>
+    const untouched = areas.filter(area =>
       projects.every(project => filesOf(project, { tiers: ['basic'], areas: [area] }).length === 0),
     )
-    expect(untouched).toEqual(['bench', 'examples'])
+    expect(untouched).toEqual(['bench', 'examples', 'laws', 'lifetime'])
     expect(runBy()).toEqual(
       expect.arrayContaining(['browser browser/api/conformance.spec.ts', 'node node/cluster/open-cluster.test.ts']),
     )
@@ -59,15 +59,14 @@ describe('the tiers', () => {
 describe('an area', () => {
   it('has all kinds of tests of its feature, from both tiers', () => {
     const files = runBy('--area', 'drafts')
-    expect(files).toEqual(expect.arrayContaining(everything.filter(file => file.includes('draft'))))
-    expect(files.filter(file => file.includes('/raft/'))).toEqual([])
+    expect(files).toEqual(everything.filter(file => file.includes('/drafts/')))
     expect(partsOf('--area', 'drafts')).toEqual(expect.arrayContaining(['build', 'unit', 'simulation', 'browser']))
   })
 
-  it('has only terms that name a file', () => {
-    const terms = Object.values(areas).flatMap(wordsOf)
-    const stale = terms.filter(term => !testFiles.some(path => hasTerm(term, path)))
-    expect(stale, 'test/runner/areas.mjs').toEqual([])
+  it('is the folder of each test of the large kinds', () => {
+    const tests = testFiles.filter(path => /^(unit|simulation|node|browser|engines)\//.test(path))
+    const folders = new Set(tests.map(path => path.split('/')[1]))
+    expect([...folders].sort(), 'test/runner/areas.mjs').toEqual(areas)
   })
 })
 
