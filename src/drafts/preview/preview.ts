@@ -9,7 +9,7 @@
  */
 
 import type { Database, DraftRefusal } from '../../api/types.ts'
-import { type ByteRange, equalBytes } from '../../base/bytes.ts'
+import { type ByteRange, equalBytes, isInRange } from '../../base/bytes.ts'
 import { type ErrorCode, isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
@@ -229,8 +229,12 @@ export class Preview {
     if (this.ranges.covers(added)) return
     const { rangesMax = Number.POSITIVE_INFINITY } = this.ground
     this.ranges = new RangeSet([...this.ranges.ranges, ...added.ranges])
-    if (this.ranges.ranges.length > rangesMax)
-      this.ranges = new RangeSet([range, ...this.ranges.without(range.from!).joined(rangesMax / 2).ranges])
+    const { ranges } = this.ranges
+    if (ranges.length <= rangesMax) return
+    // No range may span the watermark, because the screen would watch only that key of it.
+    const at = ranges.findIndex(one => isInRange(range.from!, one))
+    const sides = [ranges.slice(0, at), [range], ranges.slice(at + 1)]
+    this.ranges = new RangeSet(sides.flatMap(side => new RangeSet(side).joined(rangesMax / 4).ranges))
   }
 
   /** @param steps Of drafts that have run on other data, or after other drafts. */

@@ -30,6 +30,10 @@ const mutators = {
   async count(tx: Tx, id: number) {
     await tx.collections.rows.update(id, { rank: await tx.collections.rows.count({ index: 'byGroup', eq: [0] }) })
   },
+  async visit(tx: Tx, page: number) {
+    const key = page.toString(16)
+    tx.put(key, ((await tx.get<number>(key)) ?? 0) + 1)
+  },
   refuse() {
     throw new Error('no')
   },
@@ -204,6 +208,19 @@ it('a commit reaches a draft whose range was joined with others', async () => {
   await db.transaction(tx => tx.collections.rows.delete(250))
   await shownBy(db.drafts, all => all[250]?.wouldBeRefused !== undefined)
   expect(drafts.filter(({ wouldBeRefused }) => wouldBeRefused)).toHaveLength(1)
+})
+
+it('a commit reaches a result while drafts have many ranges on both sides of the watermark', async () => {
+  const { db } = await deviceWith(2)
+  const list = db.collections.rows.live()
+  list.subscribe(() => {})
+  db.draft.rows.update(0, { rank: 1 })
+  db.draft.rows.update(1, { rank: 1 })
+  // These keys have no more in common than the catalog and the documents.
+  await Promise.all(upTo(250).map(page => db.mutate.visit(page).kept))
+  await list.ready
+  await db.transaction(tx => tx.collections.rows.update(1, { group: 7 }))
+  expect((await list.ready)[1]).toEqual({ id: 1, group: 7, rank: 1 })
 })
 
 it('sending a draft does not read the refused ones again', async () => {
