@@ -77,7 +77,7 @@ export const witnessMutations: readonly WitnessMutation[] = [
   },
   {
     name: 'WIT6 a device ignores that its commits are missing',
-    foundBy: ['simulation/witness', 'is lost until'],
+    foundBy: ['simulation/witnesses/witness', 'is lost until'],
     file: 'src/cluster/witness/session.ts',
     edits: [['if (isBinding) {', 'if (false) {']],
   },
@@ -137,7 +137,7 @@ export const witnessMutations: readonly WitnessMutation[] = [
   },
   {
     name: 'case 3: a device follows a staler recovery',
-    foundBy: ['simulation/witness', 'a staler one'],
+    foundBy: ['simulation/witnesses/witness', 'a staler one'],
     file: 'src/cluster/witness/finding.ts',
     edits: [['hasAllCommands(position, own)', 'true']],
   },
