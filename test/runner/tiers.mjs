@@ -29,7 +29,8 @@ export const basic = {
     collections/top-k collections/totals collections/transactions collections/validators
     demo/situation demo/start
     drafts/before-query drafts/closing drafts/defaults drafts/drafts drafts/file-outbox drafts/former-drafts
-    drafts/life/claims drafts/operators drafts/optimistic-edits drafts/outputs drafts/pipeline drafts/renumbering
+    drafts/life/predictions
+    drafts/operators drafts/optimistic-edits drafts/outputs drafts/pipeline drafts/renumbering
     drafts/screen drafts/shared-outbox
     encryption/encrypted-spool
     fuzz/csv fuzz/keys fuzz/peer-messages
