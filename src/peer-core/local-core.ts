@@ -647,7 +647,7 @@ export class LocalCore extends LocalSpace implements Core {
       this.readThreads?.close()
       this.statusFeed.cancel()
       this.adoption.close(error => {
-        this.statusFeed.cancel()
+        this.statusFeed.close()
         this.staging.stopTiming()
         releasePackerSource()
         done(error instanceof VanishedStorage ? undefined : error)

@@ -135,6 +135,13 @@ export class StatusFeed {
     this.due = undefined
   }
 
+  /** The peer may report a last change after it has closed. No listener hears of that. */
+  close(): void {
+    this.cancel()
+    this.listeners.clear()
+    this.patient.clear()
+  }
+
   pushNow(): void {
     this.due?.()
     this.due = undefined

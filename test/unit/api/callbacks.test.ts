@@ -1,4 +1,5 @@
 /** The application's own functions may throw, and may call the database at once. */
+import { setTimeout } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Database, type DatabaseEvent, type OpenOptions, open } from '../../../platform/node/entry.ts'
 import type { Member } from '../../../src/api/types.ts'
@@ -59,6 +60,21 @@ test('a subscriber that throws is reported, and later changes and other subscrib
   expect(seen.at(-1)).toBe(db.cluster.status().lastIndex)
   expect(calls).toBe(seen.length)
   expect(uncaught).toHaveLength(calls - 1)
+})
+
+test('no subscriber is called after its database has closed', async () => {
+  let late = 0
+  for (let i = 0; i < 20; i++) {
+    const db = await openWith({})
+    let isClosed = false
+    db.cluster.subscribe(() => void (isClosed && late++))
+    await db.put('a', i)
+    await db.close()
+    isClosed = true
+  }
+  // Timers fire in order, so this one follows each push that was due.
+  await setTimeout(200)
+  expect(late).toBe(0)
 })
 
 test('a subscriber is given the members', async () => {
