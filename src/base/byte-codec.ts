@@ -18,7 +18,7 @@
  */
 
 import { assert } from './assert.ts'
-import { copyBytes, copyInto, handBytesMax, viewOf } from './bytes.ts'
+import { compareParts, copyBytes, copyInto, handBytesMax, viewOf } from './bytes.ts'
 import { hexPair, id128Text } from './hex.ts'
 import { giveBackMemory, takeMemory } from './spare-memory.ts'
 import { decodeName, decodeText, encodeAsciiInto, encodeTextInto, textBytes } from './text.ts'
@@ -398,6 +398,17 @@ export class ByteReader {
   name(): string {
     const length = this.varint()
     return this.take(length) ? this.decoded(length, decodeName(this.source, this.at, this.at + length)) : ''
+  }
+
+  /** Reads a text without decoding it. Returns its position among these encoded ones, or -1. */
+  textAmong(texts: readonly Uint8Array[]): number {
+    const length = this.varint()
+    if (!this.take(length)) return -1
+    const { source, at } = this
+    this.at = at + length
+    for (let i = 0; i < texts.length; i++)
+      if (texts[i]!.length === length && compareParts(texts[i]!, 0, length, source, at, at + length) === 0) return i
+    return -1
   }
 
   private decoded(length: number, text: string | undefined): string {

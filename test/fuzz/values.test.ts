@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isHarmonyError } from '../../src/base/errors.ts'
-import { decodeFields, decodeValue } from '../../src/core-ports/encoding/value-decode.ts'
+import { decodeFields, decodeValue, fieldNames } from '../../src/core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../src/core-ports/encoding/value-encode.ts'
 
 const typedArrays = fc.oneof(
@@ -132,7 +132,8 @@ describe('some fields of an object', () => {
   }))
 
   const check = (bytes: Uint8Array, wanted: readonly string[]) => {
-    const among = (byte: number) => decodeFields(Uint8Array.of(byte, ...bytes, byte), 1, bytes.length + 1, wanted)
+    const among = (byte: number) =>
+      decodeFields(Uint8Array.of(byte, ...bytes, byte), 1, bytes.length + 1, fieldNames(wanted))
     // Encoded, because byte arrays are views of the input.
     const found = encodeValue([among(0)])
     expect(encodeValue([among(0xff)])).toEqual(found)

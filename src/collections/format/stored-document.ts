@@ -4,7 +4,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { gapsIn, leaveGaps } from '../../core-ports/encoding/blobs.ts'
 import { encodeHead, headOf, versioned } from '../../core-ports/encoding/document-head.ts'
-import { decodeFields, decodeValue } from '../../core-ports/encoding/value-decode.ts'
+import { decodeFields, decodeValue, type FieldNames } from '../../core-ports/encoding/value-decode.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import type { EntryReader } from '../../core-ports/entries.ts'
 import type { StoredCollection } from './catalog.ts'
@@ -51,7 +51,7 @@ export function storedFields(stored: StoredBytes, name: string): Fields {
 }
 
 /** As `decodeFields`. */
-export const someFields = (stored: StoredBytes, names: readonly string[]): Fields | undefined =>
+export const someFields = (stored: StoredBytes, names: FieldNames): Fields | undefined =>
   decodeFields(stored.bytes, valueStart(stored), stored.valueTo, names)
 
 /** Whether the document was written with an older schema version than this one. */

@@ -3,6 +3,7 @@
  * are decoded whole, and tested as usual.
  */
 
+import { type FieldNames, fieldNames } from '../../core-ports/encoding/value-decode.ts'
 import type { EntryReader } from '../../core-ports/entries.ts'
 import type { Fields } from '../format/layout.ts'
 import { isOutdated, someFields } from '../format/stored-document.ts'
@@ -24,7 +25,7 @@ export interface Excludes {
 export class Skim {
   private readonly where: Condition | undefined
   private readonly top: Excludes | undefined
-  private readonly names: readonly string[]
+  private readonly names: FieldNames
   private rows = 0
   private losses = 0
 
@@ -33,7 +34,7 @@ export class Skim {
     if (top !== undefined) paths.push(order!.columns[0]!.field)
     if (definition.isOfGuest) paths.push(definition.key)
     // A field may have a dot in its own name.
-    this.names = [...new Set(paths.flatMap(path => [path, stepsOf(path)[0]!]))]
+    this.names = fieldNames([...new Set(paths.flatMap(path => [path, stepsOf(path)[0]!]))])
     this.where = allOf(skimmed)
     this.top = top
   }

@@ -7,6 +7,7 @@
 import { ByteReader } from '../../base/byte-codec.ts'
 import { copyBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { encodeText } from '../../base/text.ts'
 import type { Result } from '../../platform.ts'
 import { valueBytesMax } from '../limits.ts'
 import { blobOf, type Gap, gapsIn } from './blobs.ts'
@@ -92,23 +93,31 @@ export function decodeValue(bytes: Uint8Array, from = 0, to = bytes.length, shar
   return { ok: false, error: new HarmonyError('CORRUPT', 'these bytes are not a value in this format') }
 }
 
+export interface FieldNames {
+  readonly names: readonly string[]
+  readonly encoded: readonly Uint8Array[]
+}
+
+export const fieldNames = (names: readonly string[]): FieldNames => ({ names, encoded: names.map(encodeText) })
+
 /**
  * Decodes only these properties of an object, so it may miss damage in the others. Never throws.
  * Short byte arrays are views of `bytes`.
  * @returns Undefined unless the value is an object in the plain format.
  */
-export function decodeFields(bytes: Uint8Array, from: number, to: number, names: readonly string[]) {
+export function decodeFields(bytes: Uint8Array, from: number, to: number, { names, encoded }: FieldNames) {
   const reader = new ByteReader(bytes, from, to)
   if (reader.u8() !== plainFormatVersion || reader.u8() !== tagObject) return undefined
   const state: Decoding = { reader, shared: true, named: false, blobs: undefined, missingKind: undefined }
   const object: Record<string, unknown> = {}
   for (let left = reader.count(2), missing = names.length; left > 0 && missing > 0 && !reader.failed; left--) {
-    const name = reader.name()
+    const at = reader.textAmong(encoded)
     const tag = reader.u8()
-    if (names.includes(name)) {
-      setOwn(object, name, decodeItem(state, tag, 1))
+    if (at >= 0) {
+      setOwn(object, names[at]!, decodeItem(state, tag, 1))
       missing--
     } else if (tag === tagString || tag === tagBytes) reader.skip(reader.varint())
+    else if (tag === tagUint) reader.varint()
     else decodeItem(state, tag, 1)
   }
   return reader.failed ? undefined : object
