@@ -194,14 +194,14 @@ export class CollectionSpace {
 
   /** As `SpaceAccess.placeAmongDrafts`. @param edits Returns undefined while they are unknown. */
   placeOf(
-    write: Omit<DirectWrite, 'documents'>,
+    { collection, timeoutMs, isInner, isByQuery }: Omit<DirectWrite, 'documents'>,
     edits: () => readonly Edit[] | undefined,
   ): DirectWritePlace | undefined {
     const documents = () => {
       const ids = edits()?.map(({ id }) => id)
-      return ids && documentNames(write.collection, ids)
+      return ids && documentNames(collection, ids)
     }
-    return this.placeAmongDrafts({ ...write, documents })
+    return this.placeAmongDrafts({ collection, timeoutMs, isInner, isByQuery, documents })
   }
 
   /** Undefined if this database has to select the documents itself. */

@@ -237,7 +237,7 @@ export class LocalCore extends LocalSpace implements Core {
       events: this.eventFeed,
       timeline: () => this.timeline(),
       draftRooms: () => this.room.draftRooms,
-      draftData: () => ({ ...this.room.draftData, shown: this.staging.shownCluster }),
+      draftData: () => this.room.draftData(this.staging.shownCluster),
       holding: () => this.room.holding,
       peerSummary: () => this.shown(this.peer.summary()),
       peerStatus: () => this.shown(this.peer.status()),

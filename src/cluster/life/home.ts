@@ -25,8 +25,14 @@ const bitsOf = { asked: 0, member: 2, left: 3 } as const
 const partialBits = 1
 const hashIn = (bits: number): RoomHash => (bits & ~3) >>> 0
 
+/** Each request and each draft asks several times whether the peer is in its own room. */
+let lastHashed: { readonly name: string; readonly hash: RoomHash } | undefined
+
 /** The same for all Unicode forms of the room's name. */
-export const roomHash = (name: string): RoomHash => hashIn(viewOf(hashRoom(name.normalize())).getUint32(0))
+export function roomHash(name: string): RoomHash {
+  if (lastHashed?.name !== name) lastHashed = { name, hash: hashIn(viewOf(hashRoom(name.normalize())).getUint32(0)) }
+  return lastHashed.hash
+}
 
 export const encodeHome = ({ standing, room, isPartial }: KnownHome): number =>
   room + (isPartial ? partialBits : bitsOf[standing])

@@ -144,10 +144,11 @@ export class Room {
     }
   }
 
-  get draftData(): Omit<DraftData, 'shown'> {
+  draftData(shown: DraftData['shown']): DraftData {
     const { view } = this
     const { discards } = this.file
     return {
+      shown,
       isDiscarding: view.stay?.onConflict === 'discard-local' && !view.isMember,
       dropped: discards.length === 0 ? [] : droppedIn(discards, this.draftRooms.left, this.link, view),
     }

@@ -68,7 +68,7 @@ export function draftRooms(
   const sought = stay === undefined ? own : roomHash(stay.room)
   // On the way to another room, the user edits the former data, unless the app has given them up.
   const current = isSought || stay?.onConflict === 'discard-local' ? sought : (own ?? sought)
-  if (current === undefined) return { current, isSought, left: [] }
+  if (current === undefined || passages.length === 0) return { current, isSought, left: [] }
   const rooms = new Map<RoomHash, Passage['takes']>([[own ?? current, 'all']])
   for (const { room } of formerOf(link)) rooms.set(room, 'all')
   for (const { cluster, from, to, takes = cluster === view.cluster ? 'all' : undefined } of passages) {
