@@ -10,7 +10,7 @@ import { HarmonyError, isHarmonyError } from '../../../src/base/errors.ts'
 import { deleteOptions, listOptions } from '../../../src/database/options/open-options.ts'
 import { readMain } from '../tabs/list.ts'
 import { deletionNames, draftsLockName, holderLockName, nameIn, prefixOf } from '../tabs/names.ts'
-import { browserSite } from '../worker/storage/browser-site.ts'
+import { browserListing } from '../worker/storage/browser-listing.ts'
 import type { FileRecord } from '../worker/storage/indexeddb/connection.ts'
 import { databaseNames } from '../worker/storage/indexeddb/database-names.ts'
 import {
@@ -21,7 +21,7 @@ import {
   unreachable,
 } from '../worker/storage/inventory.ts'
 import { directoryAt } from '../worker/storage/opfs/handles.ts'
-import type { Opfs } from '../worker/storage/site.ts'
+import type { OpfsListing } from '../worker/storage/site.ts'
 import { assertNoServer, assertStorage } from './host-checks.ts'
 import { pageLocks } from './page-locks.ts'
 import { removeNotes } from './web-storage.ts'
@@ -62,11 +62,11 @@ async function asDeleter(name: string, work: () => Promise<void>): Promise<void>
 
 async function erase(name: string): Promise<void> {
   // No tab leaves its room for a deletion that cannot begin.
-  await reachableInventory(browserSite, name)
+  await reachableInventory(browserListing, name)
   const channel = new BroadcastChannel(deletionNames(name).channel)
   channel.postMessage('deleting')
   channel.close()
-  const site = { ...browserSite, deleteDatabase: (database: string) => removeIndexedDb(name, database) }
+  const site = { ...browserListing, deleteDatabase: (database: string) => removeIndexedDb(name, database) }
   const removeAllNotes = (): void => {
     for (const storage of ['localStorage', 'sessionStorage'] as const) removeNotes(name, storage)
   }
@@ -79,7 +79,7 @@ async function erase(name: string): Promise<void> {
 async function slotLocksOf(name: string): Promise<string[]> {
   const prefix = prefixOf(name)
   const { held = [] } = await pageLocks().query()
-  const stores = (await reachableInventory(browserSite, name)).slots.map(slot => storeNameOf(name, slot))
+  const stores = (await reachableInventory(browserListing, name)).slots.map(slot => storeNameOf(name, slot))
   const names = new Set([...held.map(lock => lock.name ?? ''), ...stores])
   return [...names].filter(one => one.startsWith(prefix) && /^\d+$/.test(one.slice(prefix.length)))
 }
@@ -139,10 +139,10 @@ export async function listStored(options?: ListOptions): Promise<DatabaseInfo[]>
     const isKept = (name: string | undefined): boolean =>
       name !== undefined && !stored.includes(deletionNames(name).mark)
     const live = stored.filter(database => isKept(nameIn(database)))
-    const opfs = await browserSite.opfs()
+    const opfs = await browserListing.opfs()
     if (opfs === undefined) {
       for (const name of namesIn(live))
-        if ((await expectedInOpfs(browserSite, name, live)).length > 0) throw unreachable(name)
+        if ((await expectedInOpfs(browserListing, name, live)).length > 0) throw unreachable(name)
     }
     const parts = (
       await Promise.all([opfs ? partsInOpfs(opfs, namesIn(stored)) : [], ...live.map(partInIndexedDb)])
@@ -171,7 +171,7 @@ async function describe(name: string, all: readonly Part[]): Promise<DatabaseInf
 const namesIn = (databases: readonly string[]): string[] => [...new Set(databases.flatMap(one => nameIn(one) ?? []))]
 
 /** @param known Has the name of each folder with a digest, because that has a pointer (PLACE1). */
-async function partsInOpfs(opfs: Opfs, known: readonly string[]): Promise<Part[]> {
+async function partsInOpfs(opfs: OpfsListing, known: readonly string[]): Promise<Part[]> {
   const byFolder = new Map(known.map(name => [folderOf(name), name]))
   const namesAt = async (path: readonly string[]) => (await opfs.find(path))?.names ?? []
   const parts: Part[] = []

@@ -13,7 +13,7 @@
 import { folderOf } from '../../../../src/base/database-folder.ts'
 import { HarmonyError } from '../../../../src/base/errors.ts'
 import { deletionNames, prefixOf } from '../../tabs/names.ts'
-import type { Opfs, Path, Site } from './site.ts'
+import type { Listing, OpfsListing, Path } from './site.ts'
 
 /** No tab claims or adopts a slot from this number on. */
 export const slotsMax = 256
@@ -35,7 +35,7 @@ const numbersAfter = (prefix: string, names: readonly string[]): number[] =>
   names.flatMap(one => (one.startsWith(prefix) ? (/^\d+$/.exec(one.slice(prefix.length)) ?? []) : [])).map(Number)
 
 /** PLACE2: the slots that are in OPFS, as far as IndexedDB knows. */
-export async function expectedInOpfs(site: Site, name: string, databases: readonly string[]): Promise<number[]> {
+export async function expectedInOpfs(site: Listing, name: string, databases: readonly string[]): Promise<number[]> {
   const pointers = numbersAfter(pointerNameOf(name, ''), databases)
   // A deletion has made all pointers, and a frozen tab may block the list that it removes.
   if (!databases.includes(listNameOf(name)) || databases.includes(deletionNames(name).mark)) return pointers
@@ -45,7 +45,7 @@ export async function expectedInOpfs(site: Site, name: string, databases: readon
 }
 
 export interface Inventory {
-  readonly opfs: Opfs | undefined
+  readonly opfs: OpfsListing | undefined
   readonly databases: readonly string[]
   readonly inOpfs: readonly number[]
   /** In either place, lowest first. */
@@ -53,7 +53,7 @@ export interface Inventory {
 }
 
 /** @throws HarmonyError STORAGE_LOST, VERSION_MISMATCH */
-export async function inventoryOf(site: Site, name: string): Promise<Inventory> {
+export async function inventoryOf(site: Listing, name: string): Promise<Inventory> {
   const [opfs, databases] = await Promise.all([site.opfs(), site.databaseNames()])
   const inOpfs = opfs
     ? numbersAfter('', (await opfs.find(opfsPathOf(name)))?.names ?? [])
@@ -63,14 +63,14 @@ export async function inventoryOf(site: Site, name: string): Promise<Inventory> 
 }
 
 /** @throws As `inventoryOf`; STORAGE_LOST also by PLACE2. */
-export async function reachableInventory(site: Site, name: string): Promise<Inventory> {
+export async function reachableInventory(site: Listing, name: string): Promise<Inventory> {
   const inventory = await inventoryOf(site, name)
   if (inventory.opfs === undefined && inventory.inOpfs.length > 0) throw unreachable(name)
   return inventory
 }
 
 /** DEL2. The caller holds all locks of the database. */
-export async function eraseDatabase(site: Site, name: string, removeNotes: () => void): Promise<void> {
+export async function eraseDatabase(site: Listing, name: string, removeNotes: () => void): Promise<void> {
   const { mark } = deletionNames(name)
   const { opfs, databases, inOpfs } = await reachableInventory(site, name)
   const pointers = inOpfs.map(slot => pointerNameOf(name, slot))

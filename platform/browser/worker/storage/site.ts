@@ -14,32 +14,41 @@ export interface StoreFiles extends Directory {
   openLog(name: string, done: Completion<LogFile>, beginAt?: number): void
 }
 
-export interface Site {
+/** The part that finds and deletes stores, and opens none. */
+export interface Listing {
   /** Of IndexedDB. A browser that cannot list them looks only for those that are `sought`. */
   databaseNames(sought?: readonly string[]): Promise<readonly string[]>
   createEmptyDatabase(name: string): Promise<void>
-  /** Creates the store if it is missing. */
-  openDatabase(name: string): Promise<StoreFiles>
   deleteDatabase(name: string): Promise<void>
   /** The slots that have an entry in the list of this database (`tabs/list.ts`). */
   listedSlots(name: string): Promise<readonly number[]>
   /** Undefined: the browser refuses OPFS, now or always. That says nothing about its content. */
+  opfs(): Promise<OpfsListing | undefined>
+}
+
+export interface OpfsListing {
+  /** Undefined: the browser has answered that there is none. */
+  find(path: Path): Promise<Pick<Folder, 'names'> | undefined>
+  /** A file, or a folder with its content. Does nothing if there is none. */
+  remove(path: Path): Promise<void>
+}
+
+export interface Site extends Listing {
+  /** Creates the store if it is missing. */
+  openDatabase(name: string): Promise<StoreFiles>
   opfs(): Promise<Opfs | undefined>
   /** Runs `work` under a Web Lock. Resolves to false if another realm has the lock. */
   ifFree(lock: string, work: () => Promise<boolean>): Promise<boolean>
 }
 
-export interface Opfs {
+export interface Opfs extends OpfsListing {
   /** This realm has the functions for synchronous access. */
   readonly hasSyncAccess: boolean
   /** Tests them with a real file. */
   works(): Promise<boolean>
-  /** Undefined: the browser has answered that there is none. */
   find(path: Path): Promise<Folder | undefined>
   /** Keeps a folder that exists. */
   create(path: Path): Promise<Folder>
-  /** A file, or a folder with its content. Does nothing if there is none. */
-  remove(path: Path): Promise<void>
 }
 
 export interface Folder {
