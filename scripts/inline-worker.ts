@@ -3,7 +3,7 @@
  * the page imports (`platform/browser/page/inlined-worker.ts`).
  */
 import { build, type Metafile, type Plugin } from 'esbuild'
-import { minifySync } from 'vite'
+import { minifySync, parseSync } from 'vite'
 
 export const browserTarget = 'es2022'
 
@@ -46,6 +46,24 @@ const deflateOnDemand: Plugin = {
 }
 
 /**
+ * esbuild declares a module's constants with `var`, and the minifier inlines no `var`. So numbers
+ * and strings get `let`, which saves 1 %. The rest keeps `var`, whose reads need no check.
+ */
+function withInlinableConstants(bundle: string): string {
+  let [result, copied] = ['', 0]
+  for (const statement of parseSync('worker.js', bundle).program.body) {
+    if (statement.type !== 'VariableDeclaration') continue
+    result += bundle.slice(copied, statement.start)
+    for (const { init, start, end } of statement.declarations) {
+      const isInlinable = init?.type === 'Literal' || init?.type === 'BinaryExpression'
+      result += `${isInlinable ? 'let' : statement.kind} ${bundle.slice(start, end)};`
+    }
+    copied = statement.end
+  }
+  return result + bundle.slice(copied)
+}
+
+/**
  * An app's bundler cannot minify a string. The output of Vite's minifier is 3 % smaller after gzip
  * than that of esbuild. Functions and classes keep their names for stack traces, which costs 4 %.
  */
@@ -75,7 +93,7 @@ async function buildWorker(): Promise<BuiltWorker> {
     tsconfigRaw: { compilerOptions: { alwaysStrict: true, useDefineForClassFields: false } },
     plugins: [withoutDynamicImports, deflateOnDemand],
   })
-  const script = `"use strict";(()=>{${outputFiles[0]!.text}})()`
+  const script = `"use strict";(()=>{${withInlinableConstants(outputFiles[0]!.text)}})()`
   if (/(?<![.\w$])import\("/.test(script))
     throw new Error('the worker calls import(), but a worker from blob: cannot find the files of the package')
   return { source: `${minified(script)}\n`, metafile }
