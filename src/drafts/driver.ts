@@ -49,8 +49,8 @@ import { DeviceDocuments } from './record/device-documents.ts'
 import { ShownIds } from './record/shown-ids.ts'
 import { Sights } from './record/sights.ts'
 import { firstEdits } from './screen/first-edits.ts'
+import type { ClientOfHost } from './screen/guest-screen.ts'
 import { Screen } from './screen/screen.ts'
-import type { DraftsElsewhere } from './send/channel.ts'
 import { Holdups } from './send/holdups.ts'
 import { type SentDrafts, storeRefusals } from './send/pipeline.ts'
 import { type AnyMutator, Sender, type SenderOptions } from './send/sender.ts'
@@ -63,7 +63,7 @@ export interface DraftsOptions {
   readonly mutators: Readonly<Record<string, AnyMutator>>
   readonly collections: LayersAbove['collections']
   readonly random: Random
-  readonly elsewhere?: DraftsElsewhere | undefined
+  readonly elsewhere?: ClientOfHost | undefined
   /** Drafts for deleted rooms of the same name. The database closes their outboxes. */
   readonly former?: FormerDrafts | undefined
   /** The room for which the database was opened. */
@@ -257,7 +257,8 @@ export class DraftDriver implements SentDrafts {
   }
 
   openScreen(): Screen {
-    this.screen = new Screen(this.options.core, this.previewHost, this.options.collections?.layoutOf)
+    const { core, collections, elsewhere } = this.options
+    this.screen = new Screen(core, this.previewHost, collections?.layoutOf, elsewhere?.screen)
     for (const call of this.state.undecided.all) this.showAgain(call)
     return this.screen
   }

@@ -12,9 +12,9 @@ import { type Ground, groundOf, Preview, type PreviewHost } from '../preview/pre
 import { valueAt } from '../preview/trace.ts'
 import { difference } from './difference.ts'
 import type { GuestResults, View } from './guest-results.ts'
-import { DraftReads } from './known-reads.ts'
-import { type KnownOptions, KnownRows } from './known-rows.ts'
-import { Loader } from './loader.ts'
+import type { GuestScreen } from './guest-screen.ts'
+import type { KnownOptions } from './known-rows.ts'
+import type { Loader } from './loader.ts'
 import {
   type Answer,
   type Base,
@@ -50,6 +50,8 @@ export interface PageSide {
   readonly overlay: OptimisticEdits
   readonly draftChanges: { made: number }
   readonly runs: AwaitedRuns
+  /** Undefined unless this is a client of a host. */
+  readonly guest: GuestScreen | undefined
   /** Undefined unless this is a guest with a base. */
   readonly results: GuestResults | undefined
   perform(effect: PageEffect): void
@@ -86,7 +88,7 @@ export class Driver {
     this.slices = new Slices(core.clock)
     const watermark = host.watermark.range
     const options = { watermark, bytesMax: knownBytesMax, rangesMax: core.liveRangesMax ?? 100, layoutOf }
-    this.state = initial(this.origin, watermark, () => new KnownRows(options))
+    this.state = initial(this.origin, watermark, () => new page.guest!.KnownRows(options))
   }
 
   /** The newest version that a guest's app has seen. */
@@ -109,7 +111,7 @@ export class Driver {
     const { snapshot, ticket } = pin
     const loader =
       this.loaders.get(snapshot) ??
-      new Loader({
+      new this.page.guest!.Loader({
         core,
         snapshot,
         known,
@@ -357,7 +359,7 @@ export class Driver {
     const { pin } = this.state
     if (known === undefined) return groundOf(this.core, (pin as { snapshot: CoreSnapshot }).snapshot)
     const snapshot = { name: 'known', version: versionOf(version as never) }
-    return { core: this.core, below: new DraftReads(known), snapshot, identity: known.revision }
+    return { core: this.core, below: new this.page.guest!.DraftReads(known), snapshot, identity: known.revision }
   }
 }
 

@@ -8,9 +8,10 @@ import type { FramedPage } from '../../database/live-query-registry.ts'
 import type { LiveQuery, LiveResult } from '../../database/live-result.ts'
 import type { Below } from '../preview/drafted-state.ts'
 import type { Steps } from '../preview/steps.ts'
+import { expired } from './expired.ts'
 import { ResultReads } from './known-reads.ts'
 import type { KnownRows } from './known-rows.ts'
-import { expired, type Loader } from './loader.ts'
+import type { Loader } from './loader.ts'
 import type { LoadScope, Want } from './machine.ts'
 
 /** The known rows under the writes of drafts. */

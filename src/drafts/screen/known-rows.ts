@@ -49,8 +49,7 @@ interface Span {
 }
 
 /** As in `collections/format/layout.ts`, which drafts do not load. */
-export const catalogKey = systemRows.catalog.from
-const catalogText = keyText(catalogKey)
+const catalogText = keyText(systemRows.catalog.from)
 const behindAll = '\uffff'
 /** No host stores rows of the collections that drafts create (`withProvisional`). */
 const provisional = spanOf({ from: Uint8Array.of(collectionsTag, 0xf0), to: Uint8Array.of(collectionsTag + 1) })

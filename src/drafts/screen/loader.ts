@@ -1,12 +1,13 @@
 /** Fetches the rows that a guest lacks, from the snapshot that the screen has pinned. */
 import { copyBytes } from '../../base/bytes.ts'
-import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import type { CoreSnapshot, Source } from '../../core-ports/ports.ts'
 import { coveredBy } from '../../database/transaction/merged-page.ts'
 import type { Lack } from '../preview/trace.ts'
+import { expired } from './expired.ts'
 import { nameOf, rangeOfKey } from './known-reads.ts'
 import type { KnownRows, Loaded, Row } from './known-rows.ts'
 
@@ -26,9 +27,6 @@ export interface LoaderOptions {
 }
 
 const local = readOptions({ consistency: 'local' })
-
-export const expired = (): HarmonyError =>
-  new HarmonyError('SNAPSHOT_TOO_OLD', 'this state of the host is no longer held; read again')
 
 export class Loader {
   private readonly options: LoaderOptions

@@ -25,15 +25,17 @@ import { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { originOf } from '../../database/equal-results.ts'
 import type { FramedPage, Frames } from '../../database/live-query-registry.ts'
 import type { LiveQuery } from '../../database/live-result.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import type { Call } from '../life/call.ts'
 import { type Below, DraftedState } from '../preview/drafted-state.ts'
 import { groundOf, type Preview, type PreviewHost, type ShownCreator } from '../preview/preview.ts'
 import type { Steps } from '../preview/steps.ts'
 import { Driver, type PageEffect, type PageSide } from './driver.ts'
-import { GuestResults, type View } from './guest-results.ts'
-import { catalogKey, type KnownOptions } from './known-rows.ts'
-import { expired } from './loader.ts'
+import { expired } from './expired.ts'
+import type { GuestResults, View } from './guest-results.ts'
+import type { GuestScreen } from './guest-screen.ts'
+import type { KnownOptions } from './known-rows.ts'
 import { outdatedVersion } from './machine.ts'
 import { OptimisticEdits } from './optimistic-edits.ts'
 
@@ -56,6 +58,7 @@ export class Screen implements Data, Frames, PageSide {
   readonly liveRangesMax = Number.POSITIVE_INFINITY
   readonly overlay: OptimisticEdits
   readonly runs: AwaitedRuns
+  readonly guest: GuestScreen | undefined
   page: FramedPage | undefined
   passed = 0
   readonly draftChanges = { made: 0, taken: 0 }
@@ -82,7 +85,8 @@ export class Screen implements Data, Frames, PageSide {
   /** For a client of a host: the user whose rows the results show. */
   private shownUser: string | undefined
 
-  constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf']) {
+  constructor(core: Backend, host: PreviewHost, layoutOf: KnownOptions['layoutOf'], guest: GuestScreen | undefined) {
+    this.guest = guest
     this.core = core
     this.clock = core.clock
     this.overlay = new OptimisticEdits(core.clock)
@@ -187,7 +191,7 @@ export class Screen implements Data, Frames, PageSide {
     if (base.known === undefined) return query.read(snapshot)
     const loader = replacement === undefined ? this.driver.loader : undefined
     const view: View = { known: base.known, writes: frame.value.preview.steps, loader }
-    this.results ??= new GuestResults({
+    this.results ??= new this.guest!.GuestResults({
       page: this.page!,
       isOnline: () => this.driver.state.origin.guest?.connection !== undefined,
       seen: () => this.driver.seen,
@@ -322,6 +326,6 @@ export class Screen implements Data, Frames, PageSide {
  * frame's catalog before they decode any of its changes.
  */
 function withCatalogFirst(commits: readonly CoreBatch[]): readonly CoreBatch[] {
-  const catalog = commits.at(-1)!.ops.find(({ key }) => equalBytes(key, catalogKey))
+  const catalog = commits.at(-1)!.ops.find(({ key }) => equalBytes(key, systemRows.catalog.from))
   return catalog ? [{ version: commits[0]!.version, resync: false, ops: [catalog] }, ...commits] : commits
 }

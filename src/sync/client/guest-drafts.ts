@@ -9,7 +9,7 @@ import { hexEncode } from '../../base/hex.ts'
 import { endsWithin } from '../../core-ports/pause.ts'
 import { FormerDrafts } from '../../drafts/former-drafts.ts'
 import type { Outbox } from '../../drafts/outbox/outbox.ts'
-import type { DraftsElsewhere } from '../../drafts/send/channel.ts'
+import { type ClientOfHost, guestScreen } from '../../drafts/screen/guest-screen.ts'
 import { draftIds, isDerivable } from '../protocol/draft-ids.ts'
 import type { GuestCore } from './guest-core.ts'
 import { HostChannel, type Note } from './host-channel.ts'
@@ -31,7 +31,7 @@ function noteHere(): Note {
 const unconfirmed = (): HarmonyError =>
   new HarmonyError('UNAUTHORIZED', 'it was made while the login was pending, and another user has signed in')
 
-export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewhere {
+export function draftsOf(core: GuestCore, note: Note = noteHere()): ClientOfHost {
   const owner = core.who().id
   core.owner = owner
 
@@ -58,6 +58,7 @@ export function draftsOf(core: GuestCore, note: Note = noteHere()): DraftsElsewh
     settleOwner: timeoutMs => (core.opener.named === 'unverified' ? verify(timeoutMs) : undefined),
     sharedIds: (outbox, serial) =>
       draftIds(owner, hexEncode(outbox), serial, core.writes.takesRecords ? 'content' : 'position'),
+    screen: guestScreen,
     feed: () => core.feed,
     assignsByPosition: () => !core.writes.takesRecords,
     isSharedId: isDerivable,

@@ -7,7 +7,8 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import type { Outcome } from '../../../src/drafts/life/state.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
-import type { Batch, DraftsElsewhere } from '../../../src/drafts/send/channel.ts'
+import { type ClientOfHost, guestScreen } from '../../../src/drafts/screen/guest-screen.ts'
+import type { Batch } from '../../../src/drafts/send/channel.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
 const committed = { version: '00000000000001' }
@@ -25,8 +26,9 @@ async function device(hasOlderUser = false) {
       return answer
     })
   }
-  const elsewhere: DraftsElsewhere = {
+  const elsewhere: ClientOfHost = {
     who: () => ({ id: 'ada', claims: {} }),
+    screen: guestScreen,
     feed: () => ({ rights: 0, connection: 1, hasWatermarks: true }),
     assertOwner() {},
     open() {

@@ -8,7 +8,8 @@ import { encryptionFrom } from '../../../src/database/encryption.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { EncryptedOutbox } from '../../../src/drafts/outbox/encrypted-outbox.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
-import { type Delivery, type DraftsElsewhere, untraceable, windowOfOne } from '../../../src/drafts/send/channel.ts'
+import { type ClientOfHost, guestScreen } from '../../../src/drafts/screen/guest-screen.ts'
+import { type Delivery, untraceable, windowOfOne } from '../../../src/drafts/send/channel.ts'
 import { isDerivable } from '../../../src/sync/protocol/draft-ids.ts'
 import { MemoryCore } from '../../conformance/memory-core.ts'
 
@@ -36,8 +37,9 @@ it.each([
 ])('D21 a guest %s the passed draft of another tab that has shown the id %s', async (_, id, codes) => {
   const answer = async ({ draft, isNew }: Delivery) =>
     draft.serial > 50 ? { version: '00000000000001' } : untraceable(isNew ? 50 : undefined)
-  const elsewhere: DraftsElsewhere = {
+  const elsewhere: ClientOfHost = {
     who: () => ({ id: 'ada', claims: {} }),
+    screen: guestScreen,
     feed: () => ({ rights: 0, connection: 1, hasWatermarks: true }),
     assertOwner() {},
     isSharedId: isDerivable,
