@@ -13,7 +13,7 @@ const withLive = filesOf('src/live/live-page.ts')
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
   'a page that opens a database': { budgetKiB: 97, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 344, part: workerPart() },
+  'the worker': { budgetKiB: 341, part: workerPart() },
   'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 108, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'steps of migrations': {
@@ -27,7 +27,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     ),
   },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 60, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  drafts: { budgetKiB: 56, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
   guests: { budgetKiB: 46, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
 }

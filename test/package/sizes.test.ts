@@ -35,3 +35,13 @@ it('a page that opens a database loads no code of the store, of Raft or of the m
   const { modules } = sizeOf(all)
   expect(Object.keys(modules).filter(module => /^src\/(peer-files|raft|mesh)\//.test(module))).toEqual([])
 })
+
+it('a page lists and deletes databases without the code of their files', () => {
+  const { modules } = sizeOf(filesOf('platform/browser/page/stored-databases.ts'))
+  expect(Object.keys(modules).filter(module => /\/(log|page)-file\.ts$/.test(module))).toEqual([])
+})
+
+it("the drafts of a peer do not load a guest's screen", () => {
+  const { modules } = sizeOf(filesOf('platform/browser/page/drafts.ts'))
+  expect(Object.keys(modules).filter(module => /\/screen\/(known-|guest-|loader)/.test(module))).toEqual([])
+})
