@@ -78,8 +78,9 @@ type FieldsBeside<T, New, Key> = {
 
 /**
  * The fields of an upsert: a value for each required one except the id, and a value or an operator
- * for any other. A type that does not know the name of the id demands none.
+ * for any other. A type that does not know the name of the id takes any object, so that a
+ * collection stays assignable to it.
  */
 export type UpsertChanges<T, New, Key extends string = string> = string extends Key
-  ? Partial<New> | Changes<T, New>
+  ? object
   : FieldsBeside<T, New, Key> & { [F in Key]?: OutputAt<T, F> }

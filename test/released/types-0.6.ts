@@ -59,3 +59,15 @@ export type Returned = [
   Expect<Methods<simulation.SimulatedCluster>, Omit<Methods<simulationThen.SimulatedCluster>, 'peer' | 'peers'>>,
   Expect<Methods<simulation.SimulatedPeer>, Methods<simulationThen.SimulatedPeer>>,
 ]
+
+type Note = { id: string; text: string; stars: number }
+type NewNote = { id?: string; text: string; stars?: number }
+type Notes = node.CollectionDefinition<Note, NewNote, string, unknown, unknown, unknown, 'id'>
+type NotesDatabase = node.Database<{ notes: Notes }>
+
+/** Types that a program of then spells out. They do not name the key, and may ignore defaults. */
+export type Spelled = [
+  Expect<NotesDatabase['collections']['notes'], node.Collection<Note, Note, string, unknown>>,
+  Expect<NotesDatabase['draft']['notes'], node.DraftCollection<Note, Note, string>>,
+  Expect<NotesDatabase['draft']['notes'], node.DraftCollection<Note, Partial<Note>, string>>,
+]
