@@ -115,11 +115,11 @@ export const untilShown = (core: Data, version: string, untilMs: number): Promis
   core.context.screen?.shows(undefined, version, untilMs)
 
 /** Waits until live results show the present data, after a join has replaced them. */
-export async function untilOnScreen(core: Data): Promise<void> {
+export async function untilOnScreen(core: Data, msMax = Infinity): Promise<void> {
   const local = readOptions({ consistency: 'local' })
   const { name, version } = await core.snapshot(local)
   core.release(name)
-  const untilMs = timeoutClock(core.clock).now() + local.timeoutMs
+  const untilMs = timeoutClock(core.clock).now() + Math.min(msMax, local.timeoutMs)
   await core.context.screen?.showsHistoryOf?.(name, untilMs)
   await untilShown(core, version, untilMs)
 }

@@ -197,6 +197,28 @@ describe('discard-local', () => {
     expect(await spaceOfRoom(w)).toBe('a=laptop both=laptop')
   })
 
+  test.each(['signal', 'timeoutMs'] as const)(
+    'stops waiting for the screen at its %s, and stays joined',
+    async limit => {
+      const { cluster, phone, link } = await world('bounded')
+      let joining: Promise<unknown> = Promise.resolve()
+      const live = phone.db.live(['slow'], ({ collections }) => joining.then(() => collections.notes.find()))
+      live.subscribe(() => {})
+      await cluster.run(live.ready)
+      const stop = new AbortController()
+      const limits = { signal: stop.signal, timeoutMs: 5000 }
+      const events: string[] = []
+      joining = phone.db.cluster
+        .join(link, { onConflict: 'discard-local', [limit]: limits[limit] })
+        .then(() => events.push('joined'))
+      await cluster.advance(4900)
+      events.push('limit')
+      stop.abort()
+      await cluster.advance(200)
+      expect([events, phone.db.cluster.status().health]).toEqual([['limit', 'joined'], 'ok'])
+    },
+  )
+
   test('judges what a mutator writes in a space', async () => {
     const w = await seeking('space', fillSpace)
     for (const id of ['a', 'both']) w.phone.db.mutate.inSpace!(id)
