@@ -252,6 +252,9 @@ export class Call extends Handle implements Draft, Life {
   }
 
   become(state: Draft['state']): void {
+    const { revisions } = this.host
+    // The previews of later drafts may have this one as their creator.
+    if (revisions && (state === 'refused' || this.created === null)) revisions.count++
     this.state = state
     this.copy = undefined
   }

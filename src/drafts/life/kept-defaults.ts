@@ -45,8 +45,8 @@ const noBase: KeptBase = {}
 const none: Values = { list: [], bytes: new Uint8Array() }
 
 /**
- * Counts the rare changes to the drafts of one database: a new era, a base from another tab, or
- * another `wouldBeRefused`. What was computed from many drafts holds while the count stays.
+ * Counts the rare changes to the drafts of one database: a new era, a base from another tab, a
+ * refusal, or another `wouldBeRefused`. What was computed from many drafts holds while it stays.
  */
 export interface Revisions {
   count: number

@@ -6,8 +6,9 @@ import { Inheritance } from '../format/inheritance.ts'
 import type { Call } from '../life/call.ts'
 import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
 import { insertedOf, isDisplaced } from '../life/predictions.ts'
-import type { State } from '../life/state.ts'
+import type { Refusal, State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
+import type { Step, Steps } from './steps.ts'
 
 export interface RecordingHost {
   readonly elsewhere: DraftsElsewhere | undefined
@@ -22,6 +23,33 @@ export interface RecordingHost {
   onPreview(call: Call): void
   /** As `SentDrafts.authorCheckOf`. */
   authorCheckOf(call: Call): AuthorCheck | undefined
+}
+
+const failedCreator = (): Refusal => absent('the draft that creates its document fails')
+
+/**
+ * D24: why the draft's document is not the one that its user meant.
+ * @param steps They overrule what a creator has noted, which may be from another preview.
+ * @param former The result for an earlier run.
+ */
+export function failureOfCreator(
+  { creators, target, prediction }: Call,
+  steps: Steps,
+  { state }: RecordingHost,
+  former?: Step['ofCreator'],
+): Step['ofCreator'] {
+  const runOf = (id: string) => steps.outcomeOf(id) ?? state.drafts.get(id)
+  if (prediction && isDisplaced(prediction, runOf(prediction.creator)?.inserted)) return displaced
+  for (const id of creators) {
+    const [creator, created] = [state.drafts.get(id), runOf(id)?.created]
+    if (hasFailed(state, id) || created === null) return failedCreator
+    // The creator is committed, which does not bring back the id that it had shown.
+    if (creator === undefined && former && former !== failedCreator) return former
+    if (target === undefined || created?.has(target.name) !== false) continue
+    // A put would bring back a document whose generated id is lost.
+    if (creator?.isOfApp && creator.defaults.some(value => value === target.id)) return withLostId
+  }
+  return undefined
 }
 
 export class PreviewRun {
@@ -53,22 +81,6 @@ export class PreviewRun {
     }
     defaults.author = host.authorCheckOf(call)
     this.takeDefaults = call.defaults.lend(defaults, this.inheritance, shared)
-  }
-
-  /** D24. Call it when the run has read the draft's document. `ABSENT` if that is another one. */
-  failureOfCreator(): unknown {
-    const { state } = this.host
-    const { creators, target, prediction } = this.call
-    if (prediction && isDisplaced(prediction, state.drafts.get(prediction.creator)?.inserted)) return displaced().cause
-    for (const id of creators) {
-      const creator = state.drafts.get(id)
-      if (hasFailed(state, id) || creator?.created === null)
-        return absent('the draft that creates its document fails').cause
-      if (target === undefined || creator?.created?.has(target.name) !== false) continue
-      // A put would bring back a document whose generated id is lost.
-      if (creator.isOfApp && creator.defaults.some(value => value === target.id)) return withLostId(target).cause
-    }
-    return undefined
   }
 
   /** Returns false if the run has to be repeated, with this object. */

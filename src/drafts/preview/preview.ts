@@ -2,8 +2,8 @@
  * What the drafts would write. They run one after the other on one state of the database, as the
  * sender would run them. Nothing of it is committed.
  *
- * D8  A draft runs again only if something that it has read has changed. Otherwise the next preview
- *     takes over its writes.
+ * D8  A draft runs again only if something that it has read has changed, or the outcome of its
+ *     creator. Otherwise the next preview takes over its writes.
  * D14 A draft that fails here says why (`Draft.wouldBeRefused`), unless its run lacked something
  *     that the sender has.
  */
@@ -31,7 +31,7 @@ import type { NewSerials } from '../outbox/new-serials.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
 import { type CommittedState, DraftedState, type TransactionCore, writtenBy } from './drafted-state.ts'
-import { PreviewRun, type RecordingHost } from './preview-run.ts'
+import { failureOfCreator, PreviewRun, type RecordingHost } from './preview-run.ts'
 import { type Step, Steps } from './steps.ts'
 import { type Lack, type ReadKey, Trace } from './trace.ts'
 
@@ -84,7 +84,6 @@ const endMs = 500
 export type ShownCreator = Pick<Step, 'call' | 'inserted'>
 
 const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
-const isReusable = (step: Step): boolean => step.trace.reach !== 'none' && isCurrent(step)
 
 export class Preview {
   readonly ground: Ground
@@ -147,11 +146,12 @@ export class Preview {
     // Usually the former drafts still wait in the same order, except for some at the front.
     const gone = Math.max(0, former.calls.indexOf(waiting[0]!))
     const isContinued =
-      (former.revision === host.revisions.count || former.steps.slice(gone).every(isReusable)) &&
+      (former.revision === host.revisions.count ||
+        former.steps.slice(gone).every(step => former.canReuse(step, host))) &&
       gone + commonStart(former.calls.slice(gone), waiting) === former.calls.length
     if (isSameBase && gone === 0) {
       if (isContinued) preview.share(former, former.steps.without(0))
-      else preview.takeSame(waiting, former)
+      else preview.takeSame(waiting, former, host)
     } else if (isContinued && committed !== undefined) await preview.rebase(former, gone, committed, host)
     const { steps } = preview
     const reused = steps.length
@@ -168,7 +168,7 @@ export class Preview {
     const { count } = host.revisions
     for (const { call, refusal } of unchecked) call.foresee(refusal)
     for (const call of early.filter(isExecuted).concat(waiting.slice(steps.length))) call.foresee(undefined)
-    if (unchecked.every(isReusable)) preview.revision = host.revisions.count
+    if (unchecked.every(step => preview.canReuse(step, host))) preview.revision = host.revisions.count
     if (count !== host.revisions.count) host.onForeseen()
     return preview
   }
@@ -181,6 +181,14 @@ export class Preview {
   creates(document: string): boolean {
     const creator = this.steps.creatorOf(document)?.call ?? this.steps.firstPutOf(document)
     return creator !== undefined && (!creator.isDecided || creator.state === 'refused')
+  }
+
+  /** Whether the step holds here, provided that its reads do. */
+  private canReuse(step: Step, host: PreviewHost): boolean {
+    const { call, trace, ofCreator } = step
+    return (
+      trace.reach !== 'none' && isCurrent(step) && ofCreator === failureOfCreator(call, this.steps, host, ofCreator)
+    )
   }
 
   /** Begins with a window on the steps of the former preview. */
@@ -214,9 +222,9 @@ export class Preview {
   }
 
   /** Takes over the first steps of a preview of the same state. */
-  private takeSame(calls: readonly Call[], former: Preview): void {
+  private takeSame(calls: readonly Call[], former: Preview, host: PreviewHost): void {
     for (const [i, step] of former.steps.slice().entries()) {
-      if (step.call !== calls[i] || !isReusable(step)) break
+      if (step.call !== calls[i] || !this.canReuse(step, host)) break
       this.take(step)
       // The traces lack the ranges that `rebase` has added.
       this.ranges = former.ranges
@@ -239,15 +247,13 @@ export class Preview {
 
   /** @param steps Of drafts that have run on other data, or after other drafts. */
   private async takeOthers(calls: readonly Call[], steps: readonly Step[], host: PreviewHost): Promise<void> {
-    const known = new Map(
-      steps.filter(step => step.trace.reach === 'any state' && isCurrent(step)).map(step => [step.call, step]),
-    )
+    const known = new Map(steps.filter(step => step.trace.reach === 'any state').map(step => [step.call, step]))
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
       this.isPartial = host.endsBefore?.(call) === true
       if (this.isPartial) return
       const step = known.get(call)
-      const trace = step && (await this.state.repeat(step.trace))
+      const trace = step && this.canReuse(step, host) && (await this.state.repeat(step.trace))
       this.take(step && trace ? { ...step, trace } : await this.run(call, host))
     }
   }
@@ -276,12 +282,13 @@ export class Preview {
     // The ids of a guest follow from the serial.
     if (elsewhere !== undefined) await call.added.catch(() => {})
     const { era } = call.defaults
+    let ofCreator = failureOfCreator(call, this.steps, host)
     if (call.isHanging || host.awaitsBase(call)) trace.reach = 'none'
-    if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era }
+    if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era, ofCreator }
     let running: Promise<unknown> | undefined
     let own: CoreTransaction | undefined
     let refusal: DraftRefusal | undefined
-    let ofCreator: unknown
+    let failure: unknown
     this.state.trace = trace
     this.state.onWrite = written => {
       ops = written
@@ -296,8 +303,10 @@ export class Preview {
           const run = () => call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
           running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
           await running
-          ofCreator = record.failureOfCreator()
-          if (ofCreator !== undefined) throw ofCreator
+          // `begin` may have found another creator.
+          ofCreator = failureOfCreator(call, this.steps, host)
+          failure = ofCreator?.(call.target!).cause
+          if (failure !== undefined) throw failure
           if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
           if (this.isForeign(call)) await host.assertShowable(own, call, this.steps)
         },
@@ -318,7 +327,7 @@ export class Preview {
       }
       if (isHarmonyError(error) && ofTheStore.includes(error.code)) throw error
       // The failure of a creator follows from no assumption of this run.
-      if (trace.assumed.length > 0 && ofCreator === undefined) trace.doubt()
+      if (trace.assumed.length > 0 && failure === undefined) trace.doubt()
       // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
       const reason = trace.reach === 'any state' && own?.hasNamedSpace !== true ? refusalOf(error) : undefined
       if (reason !== undefined) refusal = { code: codeOf(error), reason }
@@ -337,8 +346,9 @@ export class Preview {
       // Another tab may have shown other defaults. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
-    if (ops.length === 0) return { call, trace, ops, refusal, era, hasNamedSpace: own?.hasNamedSpace }
+    if (ops.length === 0)
+      return { call, trace, ops, refusal, era, ofCreator, created: refusal && null, hasNamedSpace: own?.hasNamedSpace }
     const put = call.target && isPutOrUpsert(call.target) && !call.isOnSeen ? call.target.name : undefined
-    return { call, trace, ops, refusal, era, created: call.created, inserted: call.inserted, put }
+    return { call, trace, ops, refusal, era, ofCreator, created: call.created, inserted: call.inserted, put }
   }
 }

@@ -20,6 +20,7 @@ import { headOf } from '../../core-ports/encoding/document-head.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { RangeSet } from '../../core-ports/range-set.ts'
 import type { Call } from '../life/call.ts'
+import type { Refusal, Target } from '../life/state.ts'
 import type { Trace } from './trace.ts'
 
 /** One run of a draft. */
@@ -29,10 +30,12 @@ export interface Step {
   /** Empty if the run has failed. */
   readonly ops: readonly CoreOp[]
   readonly refusal?: DraftRefusal | undefined
+  /** From `failureOfCreator`. The run depends on it, as on its trace. */
+  readonly ofCreator: ((target: Target) => Refusal) | undefined
   /** The run has asked for a space, which a preview does not have. */
   readonly hasNamedSpace?: boolean | undefined
-  /** The names of the documents that an insert or a mutator has created. */
-  readonly created?: Iterable<string> | null | undefined
+  /** The names of the documents that an insert or a mutator has created. `null`: it fails. */
+  readonly created?: Call['created']
   readonly inserted?: Call['inserted']
   /** The name of the document that a put or an upsert may create. Its run does not tell. */
   readonly put?: string | undefined
@@ -68,6 +71,7 @@ class Log {
   readonly sorted: Entries<CoreOp>[] = []
   /** As `byKey`, for the app's mutators only. */
   readonly mutations = new KeyMap<Entries<CoreOp>>()
+  readonly byDraft = new Map<string, Entries<Step>>()
   readonly byCreated = new Map<string, Entries<Step>>()
   readonly byPut = new Map<string, Entries<Call>>()
   /** The puts by the checksums of their values. It has all that are shown at `checksummed`. */
@@ -124,6 +128,7 @@ export class Steps {
     log.steps.push(step)
     for (const op of step.ops) addTo(log.byKey, op.key, at, op)
     if (step.call.isOfApp) for (const op of step.ops) addTo(log.mutations, op.key, at, op)
+    if (step.created !== undefined) addTo(log.byDraft, step.call.id, at, step)
     for (const name of step.created ?? []) addTo(log.byCreated, name, at, step)
     for (const { key } of step.trace.keys) log.lastRead.set(key, at)
     if (step.put !== undefined) addTo(log.byPut, step.put, at, step.call)
@@ -162,6 +167,11 @@ export class Steps {
   mayRead(key: Uint8Array, ranges: RangeSet): boolean {
     const { lastRead, lastScan } = this.log
     return (lastRead.get(key) ?? -1) >= this.from || (lastScan >= this.from && ranges.has(key))
+  }
+
+  /** The step of a draft, if it has written or would be refused. */
+  outcomeOf(id: string): Step | undefined {
+    return this.lastOf(this.log.byDraft.get(id))
   }
 
   /** The last step that has created this document. */

@@ -82,11 +82,29 @@ function rebuilding() {
   const pairs: { readonly preview: Preview; readonly answers: string; readonly rebuilt: Preview }[] = []
   vi.spyOn(Preview, 'of').mockImplementation(async (ground, calls, given, ...former) => {
     const host = { ...given, endsBefore: undefined }
-    const preview = await of(ground, calls, host, ...former)
-    pairs.push({ preview, answers: answersOf(preview), rebuilt: await of(ground, calls, host) })
-    return preview
+    const decided = () =>
+      `${host.state.past.size} ${[...host.state.drafts.values()].map(call => call.isDecided && call.id).filter(Boolean)}`
+    for (;;) {
+      const before = decided()
+      const preview = await of(ground, calls, host, ...former)
+      const pair = { preview, answers: answersOf(preview), rebuilt: await of(ground, calls, host) }
+      // If a creator has failed between the two, the next preview has to notice that.
+      former = [preview]
+      if (decided() !== before) continue
+      pairs.push(pair)
+      return preview
+    }
   })
   return pairs
+}
+
+function expectRebuilt(pairs: ReturnType<typeof rebuilding>): void {
+  expect(pairs).not.toHaveLength(0)
+  for (const { preview, answers, rebuilt } of pairs) {
+    expect(answers).toBe(answersOf(rebuilt))
+    expect(answersOf(preview), 'later previews have not changed it').toBe(answers)
+    expect(preview.ranges.covers(rebuilt.ranges)).toBe(true)
+  }
 }
 
 it.each(seedsOf(3, 200))('D8, D18 previews and bases equal those that are rebuilt (seed %i)', async seed => {
@@ -128,11 +146,59 @@ it.each(seedsOf(3, 200))('D8, D18 previews and bases equal those that are rebuil
     else expect(base).toEqual(run.slice(0, -1).reduce((document, one) => resultOf(one, document), committed))
   }
   expect(pairs.length).toBeGreaterThanOrEqual(50)
-  for (const { preview, answers, rebuilt } of pairs) {
-    expect(answers).toBe(answersOf(rebuilt))
-    expect(answersOf(preview), 'later previews have not changed it').toBe(answers)
-    expect(preview.ranges.covers(rebuilt.ranges)).toBe(true)
+  expectRebuilt(pairs)
+})
+
+it.each(seedsOf(3, 200))('D8, D24 previews equal those that are rebuilt while creators fail (seed %i)', async seed => {
+  const random = seededRandom(seed)
+  const { db, connect } = await deviceWith(2)
+  const pairs = rebuilding()
+  connect()
+  const list = db.collections.rows.live()
+  list.subscribe(() => {})
+  // Equal documents let a creator fail without a change to what later drafts read.
+  const row = (id: number) => ({ id, group: 0, rank: 0 })
+  const made: Draft[] = []
+  const make = (draft: Draft) => made[made.push(draft) - 1]!.kept
+  const kinds = [
+    (id: number) => make(db.draft.rows.insert(row(id))),
+    (id: number) => make(db.draft.rows.put(row(id))),
+    (id: number) => make(db.draft.rows.update(id, { rank: 1 })),
+    (id: number) => make(db.draft.rows.upsert(id, { group: 0, rank: 0 })),
+    (id: number) => make(db.draft.rows.delete(id)),
+    (id: number) => db.transaction(tx => tx.collections.rows.put(row(id))),
+    (id: number) => db.transaction(tx => tx.collections.rows.delete(id)),
+    // The draft may have been refused with its creator.
+    (at: number) =>
+      made
+        .splice(at - 1, 1)[0]
+        ?.withdraw()
+        .catch(error => expect(error.code).toBe('CONFLICT')),
+  ]
+  for (const step of upTo(40)) {
+    await (step < 2 ? kinds[0]!(2 + step) : random.pick(kinds)(1 + random.below(3)))
+    await list.ready
   }
+  expectRebuilt(pairs)
+})
+
+it('D24 an edit is shown only while its creator succeeds, even if it reads the same document', async () => {
+  const { db, connect } = await deviceWith(1)
+  connect()
+  const one = db.collections.rows.liveOne(1)
+  one.subscribe(() => {})
+  const row = { id: 1, group: 0, rank: 0 }
+  const creator = db.draft.rows.insert(row)
+  const edit = db.draft.rows.update(1, { rank: 1 })
+  const shown = async () => [(await one.ready)?.rank, edit.wouldBeRefused?.code]
+  await edit.kept
+  expect(await shown()).toEqual([1, undefined])
+  await db.transaction(tx => tx.collections.rows.put(row))
+  expect(await shown()).toEqual([0, 'ABSENT'])
+  await db.transaction(tx => tx.collections.rows.delete(1))
+  expect(await shown()).toEqual([1, undefined])
+  await creator.withdraw()
+  expect(await one.ready).toBeNull()
 })
 
 it.each(seedsOf(5, 200))('the order of drafts equals that of sorting them again (seed %i)', seed => {
