@@ -32,6 +32,8 @@ export class Loader {
   private readonly options: LoaderOptions
   /** Rejects the fetches in flight. Undefined once the snapshot is released. */
   private aborts: Set<(error: unknown) => void> | undefined = new Set()
+  /** The fetches in flight for results, so that lists of one collection add its rows only once. */
+  private readonly fetching = new Map<string, Promise<void>>()
   private marking: Promise<void> | undefined
 
   constructor(options: LoaderOptions) {
@@ -58,7 +60,15 @@ export class Loader {
   }
 
   /** Afterwards the rows are known, or denied. @throws The other errors of the host. */
-  readonly forResult = async (lack: Lack): Promise<void> => {
+  readonly forResult = (lack: Lack): Promise<void> => {
+    const page = 'keys' in lack ? '' : [lack.reverse, lack.keysOnly, lack.limit, lack.continuation?.after]
+    const name = `${page} ${nameOf(lack)}`
+    const fetching = this.fetching.get(name) ?? this.fetch(lack).finally(() => this.fetching.delete(name))
+    this.fetching.set(name, fetching)
+    return fetching
+  }
+
+  private async fetch(lack: Lack): Promise<void> {
     const asking = this.ask(lack).catch(error => {
       if ('keys' in lack && isHarmonyError(error, 'TIMEOUT')) this.options.onDeferred()
       if (!isHarmonyError(error, 'FORBIDDEN')) throw error

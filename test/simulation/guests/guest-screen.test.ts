@@ -360,3 +360,16 @@ it('a result that reads a new key in each run is shown after its snapshot has ex
   expect(runs).toBeGreaterThan(2)
   expect([live.current?.id, errors]).toEqual([runs, []])
 })
+
+it('results that lack the same rows fetch them once', async () => {
+  async function requestsOf(lists: number) {
+    const { db, tasks, shown, pass } = await board({ count: 300 })
+    const { core } = db as unknown as { readonly core: GuestCore }
+    const spies = [vi.spyOn(core, 'scan'), vi.spyOn(core, 'getMany')]
+    const all = upTo(lists).map(n => shown(tasks.live({ where: { n } })))
+    await pass(5000)
+    expect(all.map(({ current }) => current?.length)).toEqual(upTo(lists).map(n => (n === 0 ? 300 : 0)))
+    return spies.map(({ mock }) => mock.calls.length)
+  }
+  expect(await requestsOf(20)).toEqual(await requestsOf(1))
+})
