@@ -20,13 +20,12 @@ import type { Target } from '../life/state.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
 import type { Steps } from '../preview/steps.ts'
 import {
-  assertNotDropped,
-  assertNoUnseenRow,
-  assertNoVerdict,
   changesStored,
   type DataIn,
+  type ForeignRun,
   isOfDropped,
   isOfOtherData,
+  runChecked,
 } from '../send/own-data.ts'
 import type { SenderOptions } from '../send/sender.ts'
 import type { DeviceDocuments } from './device-documents.ts'
@@ -89,9 +88,10 @@ export class Sights {
     for (const call of this.host.state.undecided.all) this.onListed(call)
   }
 
-  /** Call it after the sender has run a draft that was made on dropped data. @throws ABSENT */
-  async assertSendable(tx: CoreTransaction, call: Call): Promise<void> {
-    await assertNoUnseenRow(tx, call, this.dataIn, (space, key) => this.drafted.has(rowName(space, key)))
+  /** Runs a draft of other data for the sender. @throws ABSENT */
+  async runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> {
+    await runChecked(tx, call, run, this.dataIn, (space, key) => this.drafted.has(rowName(space, key)))
+    if (!isOfDropped(call, run.status)) return
     for (const { ref, writes } of tx.parts) for (const { key } of writes.ops) this.drafted.add(rowName(ref.name, key))
   }
 
@@ -103,11 +103,8 @@ export class Sights {
   async assertShowable(tx: CoreTransaction, call: Call, earlier: Steps): Promise<void> {
     const status = this.core.statusSnapshot()
     if (!isOfOtherData(call, status)) return
-    await tx.finishDocuments()
-    await assertNoVerdict(tx, status, new Set())
-    if (!isOfDropped(call, status)) return
-    assertNotDropped(call)
-    await assertNoUnseenRow(tx, call, this.dataIn, (_, key) => earlier.get(key) !== undefined)
+    const run = { status, checked: new Set<object>(), write: () => tx.finishDocuments() }
+    await runChecked(tx, call, run, this.dataIn, (_, key) => earlier.get(key) !== undefined)
   }
 
   private readonly dataIn: DataIn = catalog => {

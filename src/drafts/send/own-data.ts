@@ -23,7 +23,7 @@ const keysAtOnce = 1000
 export type DataIn = (catalog: Uint8Array | undefined) => (key: Uint8Array) => boolean
 
 /** Whether an earlier draft has written this row. */
-export type IsDrafted = (space: string, key: Uint8Array) => boolean
+type IsDrafted = (space: string, key: Uint8Array) => boolean
 
 /**
  * Whether the draft was made on another cluster than the present one and its predecessor. A draft
@@ -44,18 +44,30 @@ export function isOfDropped({ id }: Call, { draftData }: StatusSnapshot): boolea
 const dropped = (): HarmonyError =>
   new HarmonyError('ABSENT', "it changes data of this device that a join with 'discard-local' has deleted")
 
-/** For a draft that was made on dropped data. @throws ABSENT, which refuses the draft. */
-export function assertNotDropped({ id, defaults }: Call): void {
-  if (sightOf(id)!.hasDocument || defaults.base.isOnStored) throw dropped()
+/** One run of a draft for which `isOfOtherData` holds. */
+export interface ForeignRun {
+  readonly status: StatusSnapshot
+  /** The writes of the transaction that are known to have no verdict. */
+  readonly checked: Set<object>
+  /** Afterwards the transaction has all writes of the draft. */
+  write(): Promise<void> | undefined
 }
 
-/**
- * A screen shows dropped data for a moment longer, and a mutator of that time has never run on
- * them. Of the room's rows, its user has seen only those that the drafts before it have written.
- * @throws As `assertNoVerdict`.
- */
-export async function assertNoUnseenRow(tx: CoreTransaction, call: Call, dataIn: DataIn, isDrafted: IsDrafted) {
-  const isUnchecked = call.isOfApp && call.defaults.base.isOnStored === undefined
+/** D40 and D41, for the sender and for previews. @throws As `assertNoVerdict`. */
+export async function runChecked(
+  tx: CoreTransaction,
+  call: Call,
+  run: ForeignRun,
+  dataIn: DataIn,
+  isDrafted: IsDrafted,
+) {
+  const isOnDropped = isOfDropped(call, run.status)
+  if (isOnDropped && (sightOf(call.id)!.hasDocument || call.defaults.base.isOnStored)) throw dropped()
+  await run.write()
+  await assertNoVerdict(tx, run.status, run.checked)
+  // A screen shows dropped data for a moment longer, and a mutator of that time has never run on
+  // them. Of the room's rows, its user has seen only those that the drafts before it have written.
+  const isUnchecked = isOnDropped && call.isOfApp && call.defaults.base.isOnStored === undefined
   if (isUnchecked && (await changesStored(tx, dataIn, isDrafted))) throw dropped()
 }
 
@@ -74,7 +86,7 @@ export async function changesStored(tx: CoreTransaction, dataIn: DataIn, isDraft
  * D20 then runs this one by itself.
  * @throws ABSENT, which refuses the draft, and the errors of a read.
  */
-export async function assertNoVerdict(tx: CoreTransaction, { cluster }: StatusSnapshot, checked: Set<object>) {
+async function assertNoVerdict(tx: CoreTransaction, { cluster }: StatusSnapshot, checked: Set<object>) {
   const rows = tx.parts.flatMap(({ ref, writes }) =>
     writes.ops.filter(op => !checked.has(op)).map(({ key }) => verdictRow(cluster, ref.name, key)),
   )

@@ -30,7 +30,7 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type Delivery, type DraftChannel, untraceable } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { hangs } from './hanging.ts'
-import { assertNotDropped, assertNoVerdict, isOfDropped, isOfOtherData } from './own-data.ts'
+import { isOfOtherData } from './own-data.ts'
 import { assertOwnRoom } from './own-room.ts'
 import type { SentDrafts } from './pipeline.ts'
 import { TotalSteps } from './total-steps.ts'
@@ -182,15 +182,12 @@ export class PeerChannel implements DraftChannel {
       const { draft } = delivery
       const call = this.callOf(draft)
       const { prediction, inContext } = call
-      const isForeign = isOfOtherData(call, status)
-      const isOnDropped = isForeign && isOfDropped(call, status)
-      if (isOnDropped) assertNotDropped(call)
       const creator = prediction && this.options.life.state.drafts.get(prediction.creator)?.stored
       // D30: the outcomes of the drafts so far refuse it.
       if (creator && isDisplaced(prediction, attempt.inserted.get(creator.serial))) break
-      await inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
-      if (isForeign) await assertNoVerdict(tx, status, checked)
-      if (isOnDropped) await this.options.life.sights.assertSendable(tx, call)
+      const write = () => inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
+      if (isOfOtherData(call, status)) await this.options.life.sights.runForSender(tx, call, { status, checked, write })
+      else await write()
       totals.endStep()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break

@@ -26,10 +26,11 @@ import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { gaveWay } from './full-room.ts'
+import type { ForeignRun } from './own-data.ts'
 
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {
-  readonly sights: { assertSendable(tx: CoreTransaction, call: Call): Promise<void> }
+  readonly sights: { runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> }
   /** Called with the next drafts. Another tab may not have announced them, or their defaults. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */

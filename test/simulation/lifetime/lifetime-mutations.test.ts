@@ -205,8 +205,8 @@ const breaches: readonly Breach[] = [
     fault: 'a draft on dropped data runs in the room',
     likely: 'edits-during-discard.json',
     needs: ['newcomer'],
-    file: 'src/drafts/send/peer-channel.ts',
-    edits: [['if (isOnDropped) assertNotDropped(call)', '']],
+    file: 'src/drafts/send/own-data.ts',
+    edits: [['sightOf(call.id)!.hasDocument || call.defaults.base.isOnStored', 'false']],
   },
 ]
 
