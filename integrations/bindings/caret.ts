@@ -6,6 +6,14 @@ export type TextElement = HTMLInputElement | HTMLTextAreaElement
 export const hasFocus = (element: TextElement): boolean =>
   (element.getRootNode?.() as Document | ShadowRoot | undefined)?.activeElement === element
 
+type Selection = readonly [text: string, start: number, end: number]
+
+/**
+ * The selection that the user has made, and what replacements have made of it. A refused draft
+ * leaves the value before its error arrives, and then the typed text returns.
+ */
+const replaced = new WeakMap<TextElement, { readonly ofUser: Selection; readonly result: Selection }>()
+
 /** Keeps the selection beside the same characters. */
 export function replaceText(element: TextElement, text: string): void {
   const { value, selectionStart, selectionEnd, selectionDirection } = element
@@ -19,7 +27,12 @@ export function replaceText(element: TextElement, text: string): void {
   while (head + tail < shared && old.at(-1 - tail) === text.at(-1 - tail)) tail++
   const moved = (at: number): number =>
     at > head && at >= old.length - tail ? at + text.length - old.length : Math.min(at, text.length - tail)
+  const present: Selection = [value, selectionStart, selectionEnd!]
+  const last = replaced.get(element)
+  const ofUser = last?.result.every((part, at) => part === present[at]) ? last.ofUser : present
+  const result: Selection = text === ofUser[0] ? ofUser : [text, moved(selectionStart), moved(selectionEnd!)]
+  replaced.set(element, { ofUser, result })
   // React would miss `setRangeText`, and then ignore a keystroke that restores the old text.
   element.value = text
-  element.setSelectionRange(moved(selectionStart), moved(selectionEnd!), selectionDirection ?? undefined)
+  element.setSelectionRange(result[1], result[2], selectionDirection ?? undefined)
 }

@@ -106,6 +106,18 @@ it('keeps the caret if the schema has trimmed the typed text', () => {
   expect(element.selectionStart).toBe(6)
 })
 
+it('puts the caret back if the text returns, unless the user has moved it', () => {
+  const element = elementOf('Oat bar', 7) as unknown as TextElement
+  replaceText(element, 'Oat b')
+  replaceText(element, 'Oat ba')
+  replaceText(element, 'Oat bar')
+  expect(element.selectionStart).toBe(7)
+  replaceText(element, 'Oat ba')
+  element.setSelectionRange(2, 2)
+  replaceText(element, 'Oat bar')
+  expect(element.selectionStart).toBe(2)
+})
+
 it('is read-only while the value is loading', async () => {
   const { field, value } = withPromises()
   value.value = undefined
