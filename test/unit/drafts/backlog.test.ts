@@ -9,6 +9,7 @@ import { collection } from '../../../src/collections/define.ts'
 import { headOf } from '../../../src/core-ports/encoding/document-head.ts'
 import type { Fields } from '../../../src/database/collection-layer.ts'
 import type { Call } from '../../../src/drafts/life/call.ts'
+import { hasFailed } from '../../../src/drafts/life/machine.ts'
 import { inSerialOrder, Ordered } from '../../../src/drafts/life/ordered.ts'
 import { Preview } from '../../../src/drafts/preview/preview.ts'
 import { basesOf, resultOf, runOf } from '../../../src/drafts/record/runs.ts'
@@ -82,15 +83,14 @@ function rebuilding() {
   const pairs: { readonly preview: Preview; readonly answers: string; readonly rebuilt: Preview }[] = []
   vi.spyOn(Preview, 'of').mockImplementation(async (ground, calls, given, ...former) => {
     const host = { ...given, endsBefore: undefined }
-    const decided = () =>
-      `${host.state.past.size} ${[...host.state.drafts.values()].map(call => call.isDecided && call.id).filter(Boolean)}`
+    const failed = () => `${calls.flatMap(({ creators }) => creators).filter(id => hasFailed(host.state, id))}`
     for (;;) {
-      const before = decided()
+      const before = failed()
       const preview = await of(ground, calls, host, ...former)
       const pair = { preview, answers: answersOf(preview), rebuilt: await of(ground, calls, host) }
       // If a creator has failed between the two, the next preview has to notice that.
       former = [preview]
-      if (decided() !== before) continue
+      if (failed() !== before) continue
       pairs.push(pair)
       return preview
     }
