@@ -247,7 +247,8 @@ export class Preview {
 
   /** @param steps Of drafts that have run on other data, or after other drafts. */
   private async takeOthers(calls: readonly Call[], steps: readonly Step[], host: PreviewHost): Promise<void> {
-    const known = new Map(steps.filter(step => step.trace.reach === 'any state').map(step => [step.call, step]))
+    const repeatable = steps.filter(step => step.trace.reach === 'any state' && isCurrent(step))
+    const known = new Map(repeatable.map(step => [step.call, step]))
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
       this.isPartial = host.endsBefore?.(call) === true
