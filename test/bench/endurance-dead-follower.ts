@@ -4,7 +4,8 @@
  * are full, its memory must not grow, and its log must stay within its limit.
  */
 
-import { pause, until } from './clusters/cluster.ts'
+import { sleep } from '../support/waiting.ts'
+import { until } from './clusters/cluster.ts'
 import type { Members } from './clusters/harmonydb.ts'
 import type { Condition } from './endurance-requests.ts'
 import { inMiB, MiB, type Trial } from './endurance-trial.ts'
@@ -55,7 +56,7 @@ export async function runDeadFollower(members: Members, { progress, records }: S
     await until(
       async () => {
         looks.push(await leader.request('condition', { collected: false }))
-        await pause(lookMs)
+        await sleep(lookMs)
         return (await leader.request('puts', null)).acknowledged >= next
       },
       `${next} puts`,

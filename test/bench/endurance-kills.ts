@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { History } from '../../tools/checkers/events.ts'
 import { checkListAppend } from '../../tools/checkers/list-append.ts'
-import { pause } from './clusters/cluster.ts'
+import { sleep } from '../support/waiting.ts'
 import type { Members } from './clusters/harmonydb.ts'
 import type { NodeProcess } from './clusters/node-process.ts'
 import type { Trial } from './endurance-trial.ts'
@@ -35,7 +35,7 @@ export async function runKills(members: Members, { dir, progress, seconds }: Sui
   const endMs = startMs + seconds * msOfSecond
   let kills = 0
   while (performance.now() < endMs) {
-    await pause(2000 + Math.random() * 8000)
+    await sleep(2000 + Math.random() * 8000)
     // Sometimes a majority.
     const dying = places.filter(() => Math.random() < 0.4)
     for (const place of dying) {
@@ -43,13 +43,13 @@ export async function runKills(members: Members, { dir, progress, seconds }: Sui
       const folder = members.folderOf(place.member)
       members.forget(place.member)
       await place.member.kill()
-      await pause(Math.random() * 1500)
+      await sleep(Math.random() * 1500)
       place.member = await members.start(folder)
     }
     for (const { member, share } of places.filter(place => dying.includes(place))) await begin(member, share)
     if (dying.length > 0) progress(`  ${kills} kills after ${Math.round((performance.now() - startMs) / 1000)} s`)
   }
-  await pause(quietMs)
+  await sleep(quietMs)
   await Promise.all(members.all.map(member => member.request('endLists', null)))
   const { calls, last } = historyOf(files)
   const broken: string[] = []

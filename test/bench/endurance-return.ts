@@ -7,7 +7,8 @@
  * no acknowledged write may be missing in the end.
  */
 
-import { pause, until } from './clusters/cluster.ts'
+import { sleep } from '../support/waiting.ts'
+import { until } from './clusters/cluster.ts'
 import type { Members } from './clusters/harmonydb.ts'
 import type { NodeProcess } from './clusters/node-process.ts'
 import type { Joining, PutLoad, PutsMade } from './endurance-requests.ts'
@@ -76,7 +77,7 @@ export async function runReturn(
   const live: PutLoad = { records, valueBytes, prefix: liveRecords[name], from: records, keys, callers }
 
   await leader.request('beginPuts', live)
-  await pause(1000 * seconds)
+  await sleep(1000 * seconds)
   const { perSecond: withThree } = paceOver(await leader.request('endPuts', null), [[0, Number.POSITIVE_INFINITY]])
   progress(`  with three members: ${Math.round(withThree)} puts/s`)
 
@@ -86,13 +87,13 @@ export async function runReturn(
   const made = [await writeAway(leader, away, reached, progress)]
 
   await leader.request('beginPuts', live)
-  await pause(1000 * (secondsWarm + seconds))
+  await sleep(1000 * (secondsWarm + seconds))
   const { stateBytes } = await leader.request('condition', { collected: false })
   const backMs = nowMs()
   const late = await members.start(folder)
   progress(`  the follower restarted; the snapshot has about ${inMiB(stateBytes)}`)
   const { done, joining } = await returnUnderCuts(members, late, leader, stateBytes, progress)
-  await pause(1000 * seconds)
+  await sleep(1000 * seconds)
   const written = await leader.request('endPuts', null)
   made.push(written)
   const { begunMs, receivedMs, installedMs, joinedMs, frameBytes } = joining
@@ -203,7 +204,7 @@ async function writeAway(
         progress(`  away: ${acknowledged} puts, log ${inMiB(logBytes)}`)
         toldMs = nowMs()
       }
-      await pause(100)
+      await sleep(100)
       return acknowledged >= load.records && firstIndex > reached + 1
     },
     'enough puts to truncate the log',
@@ -253,7 +254,7 @@ async function returnUnderCuts(
     } else {
       if ((await late.request('cutLinks', null)) === 0) throw new Error('the follower has no connection to cut')
       await lost()
-      await pause(cutMs)
+      await sleep(cutMs)
       await late.request('mendLinks', null)
     }
     const toMs = nowMs()

@@ -13,8 +13,8 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, KeySpace, Transaction } from '../../src/api/types.ts'
 import { deadlockPolicies } from '../../src/locks/lock-kinds.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases } from './fresh-databases.ts'
-import { codeOf } from './transaction-anomalies.ts'
 
 export function acrossSuite(name: string, open: () => Promise<Database>): void {
   const { fresh, closeAll } = freshDatabases(open)
@@ -108,7 +108,7 @@ export function acrossSuite(name: string, open: () => Promise<Database>): void {
         tx.put('mine', 1)
         tx.in(one).put('mine', 1)
         await change()
-        expect(await codeOf(tx.commit()), what).toBe('CONFLICT')
+        expect(await harmonyCodeOf(tx.commit()), what).toBe('CONFLICT')
       }
       expect([await db.get('mine'), await one.get('mine')]).toEqual([undefined, undefined])
       let attempts = 0
@@ -210,7 +210,7 @@ export function acrossSuite(name: string, open: () => Promise<Database>): void {
       expect(() => tx.in(db.space('one'))).toThrow(expect.objectContaining({ code: 'VALIDATION' }))
       expect(await db.space('one').get('b')).toBe(1)
       const reading = db.transaction(async reader => reader.in(db.space('one')).put('b', 2), { readOnly: true })
-      expect(await codeOf(reading)).toBe('READ_ONLY')
+      expect(await harmonyCodeOf(reading)).toBe('READ_ONLY')
     })
   })
 }

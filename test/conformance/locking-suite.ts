@@ -19,9 +19,10 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, OpenTransaction, Transaction, TransactionOptions } from '../../src/api/types.ts'
 import { deadlockPolicies as policies } from '../../src/locks/lock-kinds.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
-import { codeOf, levels, numberOf } from './transaction-anomalies.ts'
+import { levels, numberOf } from './transaction-anomalies.ts'
 
 const forUpdate = { forUpdate: true } as const
 
@@ -120,7 +121,7 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
       one.put('a', 3)
       await one.commit()
       // The victim has lost its locks, and gets no new ones.
-      expect(await codeOf(two.get('c', forUpdate))).toBe('DEADLOCK')
+      expect(await harmonyCodeOf(two.get('c', forUpdate))).toBe('DEADLOCK')
       await two.rollback()
       await nothingLocked(db)
       expect(db.status().locks.deadlocks).toBe(1)
@@ -206,7 +207,7 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
         expect(await tx.get('a', forUpdate)).toBe(1)
         await db.put('a', 2)
         tx.put('b', 1)
-        expect(await codeOf(tx.commit())).toBe('CONFLICT')
+        expect(await harmonyCodeOf(tx.commit())).toBe('CONFLICT')
         let attempts = 0
         await db.transaction(
           async again => {
@@ -260,7 +261,7 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
           tx.put('a', found[0]!.value + 1)
           await tx.commit()
         }
-        expect(await codeOf(losing())).toBe('CONFLICT')
+        expect(await harmonyCodeOf(losing())).toBe('CONFLICT')
         await tx.rollback()
       }
       expect(await db.get('a')).toBe(21)
@@ -331,16 +332,16 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
       const holder = await db.begin()
       await holder.get('a', forUpdate)
       const late = db.transaction(tx => tx.get('a', forUpdate), { timeoutMs: 50 })
-      expect(await codeOf(late)).toBe('TIMEOUT')
+      expect(await harmonyCodeOf(late)).toBe('TIMEOUT')
       const controller = new AbortController()
       const aborted = db.transaction(tx => tx.get('a', forUpdate), { signal: controller.signal })
       await waitingIn(db, 1)
       controller.abort()
-      expect(await codeOf(aborted)).toBe('ABORTED')
+      expect(await harmonyCodeOf(aborted)).toBe('ABORTED')
       await waitingIn(db, 0)
       const one = await db.begin()
       const signal = new AbortController()
-      const read = codeOf(one.get('a', { forUpdate: true, signal: signal.signal }))
+      const read = harmonyCodeOf(one.get('a', { forUpdate: true, signal: signal.signal }))
       await waitingIn(db, 1)
       signal.abort()
       expect(await read).toBe('ABORTED')
@@ -355,13 +356,13 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
       const holder = await db.begin()
       await holder.get('a', forUpdate)
       const late = await db.begin({ timeoutMs: 50 })
-      expect(await codeOf(late.get('a', forUpdate))).toBe('TIMEOUT')
+      expect(await harmonyCodeOf(late.get('a', forUpdate))).toBe('TIMEOUT')
       for (const [code, end] of [
         ['VALIDATION', tx => tx.rollback()],
         ['ABORTED', async tx => expect(() => tx.abort('enough')).toThrow()],
       ] satisfies [string, (tx: OpenTransaction) => Promise<void>][]) {
         const tx = await db.begin()
-        const reads = [tx.get('a', forUpdate), tx.scan({}, forUpdate).toArray()].map(codeOf)
+        const reads = [tx.get('a', forUpdate), tx.scan({}, forUpdate).toArray()].map(harmonyCodeOf)
         await waitingIn(db, 2)
         await end(tx)
         expect(await Promise.all(reads)).toEqual([code, code])
@@ -373,7 +374,7 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
         tx.get('a', forUpdate).finally(() => {
           isClean = true
         })
-      expect(await codeOf(db.transaction(run, { timeoutMs: 50 }))).toBe('TIMEOUT')
+      expect(await harmonyCodeOf(db.transaction(run, { timeoutMs: 50 }))).toBe('TIMEOUT')
       await expect.poll(() => isClean).toBe(true)
       await holder.rollback()
       await nothingLocked(db)
@@ -382,16 +383,16 @@ export function lockingSuite(name: string, open: Opening, rivals = 40): void {
     test('LTX8 invalid input is refused', async () => {
       const db = await fresh({ a: 1 })
       const as = <T>(value: unknown): T => value as T
-      expect(await codeOf(db.get('a', as(forUpdate)))).toBe('VALIDATION')
-      expect(await codeOf(db.scan({}, as(forUpdate)).toArray())).toBe('VALIDATION')
-      expect(await codeOf(db.begin({ locking: as('hopeful') }))).toBe('VALIDATION')
-      expect(await codeOf(db.begin({ deadlocks: as('ignore') }))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.get('a', as(forUpdate)))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.scan({}, as(forUpdate)).toArray())).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.begin({ locking: as('hopeful') }))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.begin({ deadlocks: as('ignore') }))).toBe('VALIDATION')
       await using tx = await db.begin()
-      expect(await codeOf(tx.get('a', { forUpdate: as('yes') }))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.get('a', { forUpdate: as('yes') }))).toBe('VALIDATION')
       expect(await tx.get('a', { forUpdate: false })).toBe(1)
       await using reader = await db.begin({ readOnly: true, locking: 'pessimistic' })
       expect(await reader.get('a')).toBe(1)
-      expect(await codeOf(reader.get('a', forUpdate))).toBe('READ_ONLY')
+      expect(await harmonyCodeOf(reader.get('a', forUpdate))).toBe('READ_ONLY')
       expect(db.status().locks.spans).toBe(0)
     })
   })

@@ -9,8 +9,8 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { PastVersion } from '../../src/api/types.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
-import { codeOf } from './transaction-anomalies.ts'
 
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = []
@@ -79,10 +79,10 @@ export function pastSuite(name: string, open: Opening): void {
     test('PAST4 unknown versions are refused', async () => {
       const db = await fresh({ a: 1 })
       for (const version of ['', 'yesterday', 17 as never, 'f'.repeat(14)])
-        expect(await codeOf(db.at(version))).toBe('VALIDATION')
+        expect(await harmonyCodeOf(db.at(version))).toBe('VALIDATION')
       const { version } = await db.put('a', 2)
       const next = (Number.parseInt(version, 16) + 100).toString(16).padStart(14, '0')
-      expect(await codeOf(db.at(next))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.at(next))).toBe('VALIDATION')
     })
   })
 }

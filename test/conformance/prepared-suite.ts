@@ -19,9 +19,10 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, Isolation, OpenTransaction, Prepared, WatchBatch } from '../../src/api/types.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
-import { codeOf, keysIn, numberOf } from './transaction-anomalies.ts'
+import { keysIn, numberOf } from './transaction-anomalies.ts'
 
 const heldUp = { code: 'CONFLICT', retryable: true } as const
 const tooLate = { code: 'CONFLICT', retryable: false } as const
@@ -221,7 +222,10 @@ export function preparedSuite(name: string, open: Opening, decides?: 'this' | 'a
       await db.prepared.rollback('two')
       await expect(db.prepared.commit('two')).rejects.toMatchObject(tooLate)
       const racing = await prepared(db, tx => tx.put('a', 5))
-      const ends = await Promise.all([codeOf(db.prepared.commit(racing.id)), codeOf(db.prepared.rollback(racing.id))])
+      const ends = await Promise.all([
+        harmonyCodeOf(db.prepared.commit(racing.id)),
+        harmonyCodeOf(db.prepared.rollback(racing.id)),
+      ])
       expect(ends.toSorted()).toEqual(['CONFLICT', 'done'])
       expect(await db.get('a')).toBe(ends[0] === 'done' ? 5 : 3)
     })
@@ -274,34 +278,34 @@ export function preparedSuite(name: string, open: Opening, decides?: 'this' | 'a
         { holdMs: '1' },
         { holdMs: Number.NaN },
       ])
-        expect(await codeOf(tx.prepare(bad(options))), JSON.stringify(options)).toBe('VALIDATION')
-      expect(await codeOf(tx.prepare(bad(1)))).toBe('VALIDATION')
+        expect(await harmonyCodeOf(tx.prepare(bad(options))), JSON.stringify(options)).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.prepare(bad(1)))).toBe('VALIDATION')
       await tx.prepare({ id: '\ud800 "ä\u0000' })
-      expect(await codeOf(tx.prepare())).toBe('VALIDATION')
-      expect(await codeOf(tx.commit())).toBe('VALIDATION')
-      expect(await codeOf(tx.get('a'))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.prepare())).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.commit())).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.get('a'))).toBe('VALIDATION')
       expect(() => tx.put('a', 3)).toThrowError(expect.objectContaining({ code: 'VALIDATION' }))
       await tx.rollback()
       await db.prepared.commit('\ud800 "ä\u0000')
       expect(await db.get('a')).toBe(2)
       for (const id of ['', 'x'.repeat(257), 1, undefined]) {
-        expect(await codeOf(db.prepared.commit(bad(id)))).toBe('VALIDATION')
-        expect(await codeOf(db.prepared.rollback(bad(id)))).toBe('VALIDATION')
+        expect(await harmonyCodeOf(db.prepared.commit(bad(id)))).toBe('VALIDATION')
+        expect(await harmonyCodeOf(db.prepared.rollback(bad(id)))).toBe('VALIDATION')
       }
-      expect(await codeOf(db.prepared.list(bad({ timeoutMs: 0 })))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.prepared.list(bad({ timeoutMs: 0 })))).toBe('VALIDATION')
       const aborted = new AbortController()
       aborted.abort('no')
-      expect(await codeOf(db.prepared.commit('x', { signal: aborted.signal }))).toBe('ABORTED')
-      expect(await codeOf((await db.begin({ readOnly: true })).prepare())).toBe('READ_ONLY')
-      expect(await codeOf((await db.begin({ idempotencyKey: 'k' })).prepare())).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.prepared.commit('x', { signal: aborted.signal }))).toBe('ABORTED')
+      expect(await harmonyCodeOf((await db.begin({ readOnly: true })).prepare())).toBe('READ_ONLY')
+      expect(await harmonyCodeOf((await db.begin({ idempotencyKey: 'k' })).prepare())).toBe('VALIDATION')
       // A transaction without writes protects what it has read.
       const { id } = await prepared(db, inner => numberOf(inner, 'a'))
       await expect(db.put('a', 3)).rejects.toMatchObject(heldUp)
       await db.prepared.commit(id)
       await db.put('a', 3)
       await db.close()
-      expect(await codeOf(db.prepared.list())).toBe('CLOSED')
-      expect(await codeOf(db.prepared.commit('x'))).toBe('CLOSED')
+      expect(await harmonyCodeOf(db.prepared.list())).toBe('CLOSED')
+      expect(await harmonyCodeOf(db.prepared.commit('x'))).toBe('CLOSED')
     })
 
     test('PTX8 more than can be held is TOO_LARGE', async () => {

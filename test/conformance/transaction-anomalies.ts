@@ -5,19 +5,9 @@
  */
 import { describe, expect, test } from 'vitest'
 import type { Database, Isolation, OpenTransaction, Reader, Transaction } from '../../src/api/types.ts'
-import { type ErrorCode, isHarmonyError } from '../../src/base/errors.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 
 export const levels: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
-
-export async function codeOf(promise: Promise<unknown>): Promise<ErrorCode | 'done'> {
-  try {
-    await promise
-    return 'done'
-  } catch (error) {
-    if (isHarmonyError(error)) return error.code
-    throw error
-  }
-}
 
 export const numberOf = async (from: Reader, key: string): Promise<number> => (await from.get<number>(key)) ?? 0
 export const keysIn = async (from: Reader, prefix: string, options = {}): Promise<unknown[]> =>
@@ -41,7 +31,7 @@ export function anomalies(fresh: (values?: Readonly<Record<string, unknown>>) =>
       }
     }
     const committed = async (tx: OpenTransaction): Promise<boolean> => {
-      const code = await codeOf(tx.commit())
+      const code = await harmonyCodeOf(tx.commit())
       expect(['done', 'CONFLICT']).toContain(code)
       return code === 'done'
     }

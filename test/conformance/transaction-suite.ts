@@ -20,9 +20,10 @@ import fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { OpenTransaction, Transaction } from '../../src/api/types.ts'
 import type { ErrorCode } from '../../src/base/errors.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { sleep } from '../support/waiting.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
-import { anomalies, codeOf, keysIn, levels, numberOf } from './transaction-anomalies.ts'
+import { anomalies, keysIn, levels, numberOf } from './transaction-anomalies.ts'
 
 /**
  * @param numRuns Of properties.
@@ -235,14 +236,14 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       await db.put(['k', 10], 'changed')
       await db.delete(['k', 11])
       await db.put(['l', 1], 1)
-      expect(await codeOf(tx.commit())).toBe('done')
+      expect(await harmonyCodeOf(tx.commit())).toBe('done')
       for (const touched of [4, 17]) {
         const other = await db.begin()
         await keysIn(other, 'k', { limit: 5 })
         await keysIn(other, 'k', { limit: 3, reverse: true })
         other.put('sum', 1)
         await db.put(['k', touched], 'changed')
-        expect(await codeOf(other.commit())).toBe('CONFLICT')
+        expect(await harmonyCodeOf(other.commit())).toBe('CONFLICT')
       }
     })
 
@@ -255,7 +256,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
         expect(await tx.getMany(Array.from({ length: 500 }, (_, i) => ['k', i * 6]))).toHaveLength(500)
         tx.put('sum', 1)
         await disturb()
-        return codeOf(tx.commit())
+        return harmonyCodeOf(tx.commit())
       }
       expect(await attempt(async () => {})).toBe('done')
       expect(await attempt(() => db.put('elsewhere', 1))).toBe('done')
@@ -316,15 +317,15 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
         const tx = await db.begin()
         await tx.get('a')
         await end(tx)
-        expect(await codeOf(tx.get('a'))).toBe('VALIDATION')
-        expect(await codeOf(tx.scan().toArray())).toBe('VALIDATION')
+        expect(await harmonyCodeOf(tx.get('a'))).toBe('VALIDATION')
+        expect(await harmonyCodeOf(tx.scan().toArray())).toBe('VALIDATION')
         expect(() => tx.put('a', 2)).toThrowError(expect.objectContaining({ code: 'VALIDATION' }))
-        expect(await codeOf(tx.commit())).toBe('VALIDATION')
-        expect(await codeOf(tx.rollback())).toBe('done')
+        expect(await harmonyCodeOf(tx.commit())).toBe('VALIDATION')
+        expect(await harmonyCodeOf(tx.rollback())).toBe('done')
       }
       const twice = await db.begin()
       twice.put('a', ((await twice.get<number>('a')) ?? 0) + 0)
-      const [first, second] = [codeOf(twice.commit()), codeOf(twice.commit())]
+      const [first, second] = [harmonyCodeOf(twice.commit()), harmonyCodeOf(twice.commit())]
       expect(() => twice.put('a', 9)).toThrowError(expect.objectContaining({ code: 'VALIDATION' }))
       await twice.rollback()
       expect([await first, await second]).toEqual(['done', 'VALIDATION'])
@@ -332,7 +333,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       await db.transaction(tx => {
         kept = tx
       })
-      expect(await codeOf(kept!.get('a'))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(kept!.get('a'))).toBe('VALIDATION')
       expect(await db.get('a')).toBe(1)
     })
 
@@ -343,7 +344,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       const before = tx.getMany(['b', 'c'])
       tx.put('a', 3)
       const committing = tx.commit()
-      const [get, scan] = [codeOf(tx.get('a')), codeOf(tx.scan().toArray())]
+      const [get, scan] = [harmonyCodeOf(tx.get('a')), harmonyCodeOf(tx.scan().toArray())]
       expect([await get, await scan]).toEqual(['VALIDATION', 'VALIDATION'])
       await committing
       expect(await before).toEqual([2, undefined])
@@ -366,7 +367,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       const tx = await db.begin({ timeoutMs: 40 })
       tx.put('a', 4)
       await sleep(120)
-      expect(await codeOf(tx.commit())).toBe('TIMEOUT')
+      expect(await harmonyCodeOf(tx.commit())).toBe('TIMEOUT')
       expect(await db.get('a')).toBe(1)
     })
 
@@ -374,8 +375,8 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       const db = await fresh({ a: 1 })
       const before = new AbortController()
       before.abort('early')
-      expect(await codeOf(db.transaction(() => 1, { signal: before.signal }))).toBe('ABORTED')
-      expect(await codeOf(db.begin({ signal: before.signal }))).toBe('ABORTED')
+      expect(await harmonyCodeOf(db.transaction(() => 1, { signal: before.signal }))).toBe('ABORTED')
+      expect(await harmonyCodeOf(db.begin({ signal: before.signal }))).toBe('ABORTED')
       for (const step of [0, 1, 2]) {
         const controller = new AbortController()
         let runs = 0
@@ -407,7 +408,7 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
     test('TX7 invalid input is refused, and what was right stays', async () => {
       const db = await fresh({ a: 1 })
       const bad = <T>(value: T) => value as never
-      expect(await codeOf(db.transaction(bad('no function')))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.transaction(bad('no function')))).toBe('VALIDATION')
       for (const options of [
         { isolation: 'chaos' },
         { retries: -1 },
@@ -417,18 +418,18 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
         { idempotencyKey: '' },
         { signal: 1 },
       ]) {
-        expect(await codeOf(db.begin(bad(options))), JSON.stringify(options)).toBe('VALIDATION')
-        expect(await codeOf(db.transaction(() => 1, bad(options))), JSON.stringify(options)).toBe('VALIDATION')
+        expect(await harmonyCodeOf(db.begin(bad(options))), JSON.stringify(options)).toBe('VALIDATION')
+        expect(await harmonyCodeOf(db.transaction(() => 1, bad(options))), JSON.stringify(options)).toBe('VALIDATION')
       }
       await using tx = await db.begin()
       expect(() => tx.put([], 1)).toThrowError(expect.objectContaining({ code: 'INVALID_KEY' }))
       expect(() => tx.put('a', () => 1)).toThrowError(expect.objectContaining({ code: 'INVALID_VALUE' }))
-      expect(await codeOf(tx.get('a', { consistency: 'local' }))).toBe('VALIDATION')
-      expect(await codeOf(tx.getMany(bad('a')))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.get('a', { consistency: 'local' }))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(tx.getMany(bad('a')))).toBe('VALIDATION')
       const whole = db.scan(undefined, { limit: 1 })
       await whole.toArray()
       if (whole.cursor !== '')
-        expect(await codeOf(tx.scan(undefined, { cursor: whole.cursor }).toArray())).toBe('VALIDATION')
+        expect(await harmonyCodeOf(tx.scan(undefined, { cursor: whole.cursor }).toArray())).toBe('VALIDATION')
       tx.put('a', 2)
       await tx.commit()
       expect(await db.get('a')).toBe(2)
@@ -447,16 +448,16 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       const many = db.transaction(tx => {
         for (let i = 0; i <= 10_000; i++) tx.put(['k', i], i)
       })
-      expect(await codeOf(many)).toBe('TOO_LARGE')
+      expect(await harmonyCodeOf(many)).toBe('TOO_LARGE')
       const large = new Uint8Array(4 * 1024 * 1024)
       const heavy = db.transaction(tx => {
         for (let i = 0; i < 6; i++) tx.put(['k', i], large)
       })
-      expect(await codeOf(heavy)).toBe('TOO_LARGE')
+      expect(await harmonyCodeOf(heavy)).toBe('TOO_LARGE')
       const read = async (tx: Transaction): Promise<void> => {
         for (let i = 0; i < 3; i++) await tx.getMany(Array.from({ length: 5000 }, (_, n) => ['r', i, n]))
       }
-      expect(await codeOf(db.transaction(read))).toBe('TOO_LARGE')
+      expect(await harmonyCodeOf(db.transaction(read))).toBe('TOO_LARGE')
       await db.transaction(read, { readOnly: true })
       expect(await db.scan().toArray()).toEqual([])
     })
@@ -474,11 +475,11 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       expect(await snapshot.getEntry('b')).toEqual(entry)
       expect(await snapshot.getMany(['a', 'b', 'c'])).toEqual([1, 1, undefined])
       expect((await snapshot.scan().toArray()).map(({ key }) => key[0])).toEqual(['a', 'b'])
-      expect(await codeOf(snapshot.get('a', { consistency: 'local' }))).toBe('VALIDATION')
+      expect(await harmonyCodeOf(snapshot.get('a', { consistency: 'local' }))).toBe('VALIDATION')
       await snapshot.close()
       await snapshot.close()
-      expect(await codeOf(snapshot.get('a'))).toBe('CLOSED')
-      expect(await codeOf(snapshot.scan().toArray())).toBe('CLOSED')
+      expect(await harmonyCodeOf(snapshot.get('a'))).toBe('CLOSED')
+      expect(await harmonyCodeOf(snapshot.scan().toArray())).toBe('CLOSED')
       await using again = await db.snapshot({ consistency: 'local' })
       expect(await again.get('a')).toBe(2)
     })
@@ -497,11 +498,11 @@ export function transactionSuite(name: string, open: Opening, numRuns = 60, riva
       const [tx, snapshot] = [await db.begin(), await db.snapshot()]
       await tx.get('a')
       await db.close()
-      expect(await codeOf(tx.get('a'))).toBe('CLOSED')
-      expect(await codeOf(snapshot.get('a'))).toBe('CLOSED')
-      expect(await codeOf(db.transaction(() => 1))).toBe('CLOSED')
-      expect(await codeOf(db.begin())).toBe('CLOSED')
-      expect(await codeOf(db.snapshot())).toBe('CLOSED')
+      expect(await harmonyCodeOf(tx.get('a'))).toBe('CLOSED')
+      expect(await harmonyCodeOf(snapshot.get('a'))).toBe('CLOSED')
+      expect(await harmonyCodeOf(db.transaction(() => 1))).toBe('CLOSED')
+      expect(await harmonyCodeOf(db.begin())).toBe('CLOSED')
+      expect(await harmonyCodeOf(db.snapshot())).toBe('CLOSED')
     })
   })
 }

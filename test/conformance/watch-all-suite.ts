@@ -9,8 +9,8 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Database, SpaceBatch, SpaceRange, WatchAllOptions } from '../../src/api/types.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
-import { codeOf } from './transaction-anomalies.ts'
 
 const shown = ({ space, events, transaction }: SpaceBatch): unknown[] => [
   'name' in space ? (space.name as unknown[])[0] : 'db',
@@ -89,8 +89,8 @@ export function watchAllSuite(name: string, open: Opening): void {
         [[{}], { whole: 1 as never }],
       ]
       for (const [ranges, options] of refused)
-        expect(await codeOf(db.watchAll(ranges as SpaceRange[], options as object).next())).toBe('VALIDATION')
-      expect(await codeOf(db.watchAll([{ prefixes: 'a' } as never]).next())).toBe('INVALID_KEY')
+        expect(await harmonyCodeOf(db.watchAll(ranges as SpaceRange[], options as object).next())).toBe('VALIDATION')
+      expect(await harmonyCodeOf(db.watchAll([{ prefixes: 'a' } as never]).next())).toBe('INVALID_KEY')
     })
   })
 }

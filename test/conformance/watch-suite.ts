@@ -11,8 +11,8 @@
  */
 import { afterEach, describe, expect, test } from 'vitest'
 import type { WatchBatch } from '../../src/api/types.ts'
+import { harmonyCodeOf } from '../support/errors.ts'
 import { freshDatabases, type Opening } from './fresh-databases.ts'
-import { codeOf } from './transaction-anomalies.ts'
 
 const tellsOf = ({ events }: WatchBatch): unknown[] =>
   events.map(event => (event.type === 'put' ? [event.key.join('/'), event.value] : [event.key.join('/')]))
@@ -60,7 +60,7 @@ export function watchSuite(name: string, open: Opening): void {
       const db = await fresh()
       await db.put('a', 0)
       const watch = db.watch(['a', ['b', 1]])
-      await codeOf(db.put('a', 1, { ifVersion: null }))
+      await harmonyCodeOf(db.put('a', 1, { ifVersion: null }))
       await db.put('ab', 1)
       await db.put(['b', 1, 2], 1)
       await db.put(['b', 1], 1)
@@ -161,7 +161,7 @@ export function watchSuite(name: string, open: Opening): void {
         [{ prefix: 'k' }, { since: 1 }, 'VALIDATION'],
         [{ prefix: 'k' }, 'no options', 'VALIDATION'],
       ] as const) {
-        expect(await codeOf(db.watch(bad(target), bad(options)).next()), JSON.stringify(options)).toBe(code)
+        expect(await harmonyCodeOf(db.watch(bad(target), bad(options)).next()), JSON.stringify(options)).toBe(code)
       }
     })
 
@@ -199,13 +199,13 @@ export function watchSuite(name: string, open: Opening): void {
       const db = await fresh()
       const controller = new AbortController()
       const stopped = db.watch({ prefix: 'k' }, { signal: controller.signal })
-      const waiting = codeOf(stopped.next())
+      const waiting = harmonyCodeOf(stopped.next())
       await db.put('elsewhere', 1)
       controller.abort('enough')
       expect(await waiting).toBe('ABORTED')
       const early = new AbortController()
       early.abort()
-      expect(await codeOf(db.watch({ prefix: 'k' }, { signal: early.signal }).next())).toBe('ABORTED')
+      expect(await harmonyCodeOf(db.watch({ prefix: 'k' }, { signal: early.signal }).next())).toBe('ABORTED')
       await db.put(['k', 1], 0)
       const broken = db.watch({ prefix: 'k' })
       await db.put(['k', 1], 1)
@@ -219,7 +219,7 @@ export function watchSuite(name: string, open: Opening): void {
       await db.put('elsewhere', 2)
       await returned.return?.()
       expect(await pending).toEqual({ done: true, value: undefined })
-      const open = codeOf(db.watch({ prefix: 'k' }).next())
+      const open = harmonyCodeOf(db.watch({ prefix: 'k' }).next())
       await db.put('elsewhere', 3)
       await db.close()
       expect(await open).toBe('CLOSED')

@@ -15,7 +15,7 @@ import type {
   Random,
   Transport,
 } from '../../src/platform.ts'
-import { sleep } from '../support/waiting.ts'
+import { until } from '../support/waiting.ts'
 
 export const clock: Clock = {
   now: () => performance.now(),
@@ -32,15 +32,6 @@ export const random: Random = { fill: bytes => void randomFillSync(bytes) }
 export const idA = peerId('a'.repeat(32))
 export const idB = peerId('b'.repeat(32))
 export const idC = peerId('c'.repeat(32))
-
-/** Polls until `condition` holds. */
-export async function until(condition: () => boolean, what: string, timeoutMs = 60_000): Promise<void> {
-  const end = performance.now() + timeoutMs
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`did not happen within ${timeoutMs} ms: ${what}`)
-    await sleep(5)
-  }
-}
 
 /** What one end of a link received. */
 export interface Side {

@@ -1,4 +1,6 @@
 /** Three nodes of one system, as the suite `replication` uses them. */
+
+import { sleep } from '../../support/waiting.ts'
 import type { FailoverName } from '../replication-cases.ts'
 import type { NodeProcess } from './node-process.ts'
 
@@ -35,12 +37,10 @@ export interface ClusterOptions {
   readonly modulePath: string
 }
 
-export const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
-
 export async function until(condition: () => Promise<boolean>, what: string, msMax = 30_000): Promise<void> {
   const endMs = performance.now() + msMax
   while (!(await condition())) {
     if (performance.now() > endMs) throw new Error(`timed out after ${msMax} ms waiting for ${what}`)
-    await pause(20)
+    await sleep(20)
   }
 }

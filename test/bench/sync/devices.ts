@@ -2,6 +2,7 @@
 import { applyUpdate, Doc } from 'yjs'
 import type { openDatabase } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
+import { sleep } from '../../support/waiting.ts'
 import { median } from '../measure.ts'
 import { cardCount, collections } from './schema.ts'
 
@@ -24,7 +25,6 @@ interface Pair {
 }
 
 const timeoutMs = 300_000
-const sleep = (ms: number) => new Promise(resolve => setTimeout(resolve, ms))
 const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at)
 
 export class Devices {

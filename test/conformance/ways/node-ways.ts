@@ -16,6 +16,7 @@ import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
 import { startHosted } from '../../node/hosts/hosted-kit.ts'
 import { openLoneCore, smallCacheBytes } from '../../support/lone-core.ts'
 import { serveControl } from '../../support/served-control.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { type App, tasksApp } from './app.ts'
 import { appRules, startAppHost } from './app-host.ts'
 import { underChangingHolders } from './changing-holder.ts'
@@ -43,7 +44,7 @@ async function onFollower({ collections, mutators } = tasksApp): Promise<Way> {
     db: withRole('follower'),
     elsewhere: withRole('leader'),
     run: work => cluster.run(work),
-    pause: ms => new Promise(resolve => cluster.world.after(ms, 'pause', resolve)),
+    pause: ms => sleepIn(cluster, ms),
     async close() {
       for (const peer of peers) peer.crash()
     },
@@ -76,7 +77,7 @@ async function inHostedRoom({ collections } = tasksApp): Promise<Way> {
     db,
     elsewhere: db,
     run: work => cluster.run(work),
-    pause: ms => new Promise(resolve => cluster.world.after(ms, 'pause', resolve)),
+    pause: ms => sleepIn(cluster, ms),
     close: async () => machine.crash(),
   }
 }

@@ -9,12 +9,12 @@ import { S3Bucket } from '../../../platform/node/hosting/buckets/s3-bucket.ts'
 import { createHost, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { refusal } from '../../support/refusal.ts'
 import { authenticate, post, startHosted } from '../hosts/hosted-kit.ts'
 import { expectBucketRules } from './bucket-suite.ts'
 import { s3Keys, startS3Mock } from './s3-mock.ts'
 
 const key = `hs1_${'k'.repeat(26)}`
-const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
 
 function folder(): string {
   const path = mkdtempSync(join(tmpdir(), 'harmonydb-bucket-'))

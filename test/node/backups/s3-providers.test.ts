@@ -4,11 +4,11 @@ import type { ServerResponse } from 'node:http'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type BackupOptions, openBucket, s3SettingsOf } from '../../../platform/node/hosting/buckets/open-bucket.ts'
 import { S3Bucket } from '../../../platform/node/hosting/buckets/s3-bucket.ts'
+import { refusal } from '../../support/refusal.ts'
 import { expectBucketRules } from './bucket-suite.ts'
 import { s3Keys, startS3Mock } from './s3-mock.ts'
 
 const url = 's3://bucket/app'
-const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
 const refuse =
   (status: number, code: string, message = '') =>
   (response: ServerResponse) =>

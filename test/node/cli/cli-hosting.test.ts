@@ -3,9 +3,9 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync 
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { generateSecret, open } from '../../../platform/node/entry.ts'
 import { systemFiles } from '../../../platform/node/storage/files.ts'
+import { until } from '../../support/waiting.ts'
 import { s3Keys, startS3Mock } from '../backups/s3-mock.ts'
 import { bundle, eventOf, runHere, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
-import { until } from '../network-kit.ts'
 
 const rules = `export default {
   version: 1,

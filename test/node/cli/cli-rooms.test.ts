@@ -8,8 +8,8 @@ import { connectControl } from '../../../platform/node/control/client.ts'
 import { defineRules, generateSecret } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
 import { createDatabase } from '../../../src/index.ts'
+import { until } from '../../support/waiting.ts'
 import { linesOf, runHere, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
-import { until } from '../network-kit.ts'
 
 const key = generateSecret()
 const rules = defineRules({

@@ -8,7 +8,7 @@ import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { prepareOrder } from '../../support/prepared-order.ts'
 import { serveControl } from '../../support/served-control.ts'
-import { until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
 
 async function serve(idleMs?: number) {
   const core = await openLoneCore()

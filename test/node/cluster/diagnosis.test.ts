@@ -7,9 +7,10 @@ import { type Diagnosis, generateSecret, open } from '../../../platform/node/ent
 import { assertPortIsFree, withPublicAddress } from '../../../platform/node/rtc/public-address.ts'
 import { createNodeTransport } from '../../../platform/node/rtc/transport.ts'
 import type { Introduction } from '../../../src/platform.ts'
+import { until } from '../../support/waiting.ts'
 import { runHere, temporaryFolder } from '../cli-kit.ts'
 import { closeAll, raw, server, toClose } from '../network/signaling-kit.ts'
-import { clock, emptySide, eventsOf, idA, idB, until } from '../network-kit.ts'
+import { clock, emptySide, eventsOf, idA, idB } from '../network-kit.ts'
 
 afterEach(closeAll)
 

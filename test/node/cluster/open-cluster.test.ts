@@ -15,8 +15,9 @@ import {
   type Transaction,
 } from '../../../platform/node/entry.ts'
 import { secret } from '../../support/room-secret.ts'
+import { until } from '../../support/waiting.ts'
 import { type Bundle, bundle, runHere, runText, type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
-import { application, until } from '../network-kit.ts'
+import { application } from '../network-kit.ts'
 
 let folder: TemporaryFolder
 let server: SignalingServer

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules, generateSecret } from '../../../platform/node/entry.ts'
 import { createHost, type Host, type HostOptions } from '../../../platform/node/hosting/entry.ts'
+import { refusal } from '../../support/refusal.ts'
 import { bundle, type TemporaryFolder, temporaryFolder, Watched } from '../cli-kit.ts'
 import { post, startHosted } from './hosted-kit.ts'
 
@@ -31,7 +32,6 @@ async function start(options: Partial<HostOptions> = {}): Promise<Host> {
 }
 
 const pathOf = ({ id }: { readonly id: string }): string => join(folder.path, 'rooms', id.slice(0, 2), id)
-const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
 
 test.each<[object, string]>([
   [{ key: undefined }, 'key is missing'],

@@ -8,7 +8,8 @@ import { type EndpointHarness, endpointRules } from '../../conformance/endpoint-
 import { describeRules } from '../../conformance/in-vitest.ts'
 import { holdsForPipes, pipedTransport } from '../../conformance/piped-endpoints.ts'
 import { pollUntil } from '../../conformance/rule.ts'
-import { application, clock, until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
+import { application, clock } from '../network-kit.ts'
 
 async function nodeLinks(): Promise<EndpointHarness> {
   // The suite's 3 s are too short for a link on a busy machine.

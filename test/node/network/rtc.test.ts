@@ -7,19 +7,8 @@ import { bindAddressNeeded, keptCount, nodeDataChannel } from '../../../platform
 import { createNodeTransport } from '../../../platform/node/rtc/transport.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import type { Transport } from '../../../src/platform.ts'
-import { sleep } from '../../support/waiting.ts'
-import {
-  application,
-  clock,
-  emptySide,
-  eventsOf,
-  idA,
-  idB,
-  linked,
-  listenTo,
-  type Side,
-  until,
-} from '../network-kit.ts'
+import { sleep, until } from '../../support/waiting.ts'
+import { application, clock, emptySide, eventsOf, idA, idB, linked, listenTo, type Side } from '../network-kit.ts'
 
 const transports: Transport[] = []
 const transport = (timeoutMs = 15_000): Transport => {

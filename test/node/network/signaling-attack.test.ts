@@ -3,8 +3,8 @@ import net from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { frameBytesMax } from '../../../platform/network/signal-wire.ts'
 import { startSignalingServer } from '../../../platform/node/signaling/server.ts'
-import { sleep } from '../../support/waiting.ts'
-import { idA, idB, idC, until } from '../network-kit.ts'
+import { sleep, until } from '../../support/waiting.ts'
+import { idA, idB, idC } from '../network-kit.ts'
 import { closeAll, member, open, raw, server, toClose, upgradeStatus } from './signaling-kit.ts'
 
 afterEach(closeAll)

@@ -12,7 +12,8 @@ import {
 } from '../../../platform/node/signaling/server.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import type { Clock, RendezvousSession } from '../../../src/platform.ts'
-import { clock, idA, random, until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
+import { clock, idA, random } from '../network-kit.ts'
 
 /** Started by the current test; the test file closes it afterwards. */
 export const toClose: (() => unknown)[] = []

@@ -3,7 +3,8 @@
  * it found a second cluster.
  */
 import { afterEach, describe, expect, it } from 'vitest'
-import { idA, idB, idC, until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
+import { idA, idB, idC } from '../network-kit.ts'
 import { closeAll, member, open, server } from './signaling-kit.ts'
 
 afterEach(closeAll)

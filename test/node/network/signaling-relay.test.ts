@@ -11,7 +11,8 @@ import { attachSignaling, type SignalingOptions } from '../../../platform/node/s
 import { type PeerId, peerId } from '../../../src/base/ids.ts'
 import { type Lane, type Pipe, pipeLowWaterBytes, pipeMessageBytesMax } from '../../../src/platform.ts'
 import { buildOf } from '../../released/builds.ts'
-import { clock, idA, idB, idC, random, until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
+import { clock, idA, idB, idC, random } from '../network-kit.ts'
 import { closeAll, member, open, raw, toClose, upgradeStatus } from './signaling-kit.ts'
 
 afterEach(closeAll)

@@ -23,8 +23,8 @@ import { attachSignaling, startSignalingServer } from '../../../platform/node/si
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import type { Clock, Introduction, RendezvousSession } from '../../../src/platform.ts'
-import { sleep } from '../../support/waiting.ts'
-import { clock, emptySide, eventsOf, idA, idB, idC, random, until } from '../network-kit.ts'
+import { sleep, until } from '../../support/waiting.ts'
+import { clock, emptySide, eventsOf, idA, idB, idC, random } from '../network-kit.ts'
 import { closeAll, member, open, server, toClose, upgradeStatus } from './signaling-kit.ts'
 
 afterEach(closeAll)

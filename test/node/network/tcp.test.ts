@@ -15,7 +15,8 @@ import {
 import { createNodeTransport, type NodeTransportOptions } from '../../../platform/node/rtc/transport.ts'
 import { acceptOne, createTcpChannel, dial, type Stop, type TcpChannel } from '../../../platform/node/tcp/connection.ts'
 import type { Introduction, Transport } from '../../../src/platform.ts'
-import { clock, idB, linked, type Side, until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
+import { clock, idB, linked, type Side } from '../network-kit.ts'
 
 const host = '127.0.0.1'
 const key = new Uint8Array(32).fill(7)

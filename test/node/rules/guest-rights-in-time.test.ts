@@ -9,8 +9,8 @@ import type { Core } from '../../../src/core-ports/ports.ts'
 import { blockedRow } from '../../../src/database/guest-access.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { rulesRow, watchedRows } from '../../../src/sync/server/guest-rows.ts'
+import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
-import { until } from '../network-kit.ts'
 
 const cards = collection({
   schema: z.object({ id: z.number(), board: z.string(), text: z.string() }),

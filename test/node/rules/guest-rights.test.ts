@@ -7,9 +7,9 @@ import type { Core } from '../../../src/core-ports/ports.ts'
 import type { Answer } from '../../../src/sync/protocol/answers.ts'
 import { encodeRequest, type GuestRequest } from '../../../src/sync/protocol/requests.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from '../guests/guest-kit.ts'
 import { RawGuest } from '../guests/raw-guest.ts'
-import { until } from '../network-kit.ts'
 
 const key = encodeKey(['board', 1])
 let host: TestHost

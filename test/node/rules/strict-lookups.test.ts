@@ -10,6 +10,7 @@ import { testHost } from '../../../platform/node/hosting/entry.ts'
 import type { Who } from '../../../src/api/types.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { secret } from '../../support/room-secret.ts'
+import { sleep } from '../../support/waiting.ts'
 import { bundle, eventOf, startServe, temporaryFolder } from '../cli-kit.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -63,7 +64,7 @@ const reads: Record<string, readonly [place: string, look: Look]> = {
     'where.customer',
     async (state, one) => {
       const counting = ordersIn(state).find({ where: { customer: one }, include: {} })
-      await new Promise(resolve => setTimeout(resolve))
+      await sleep(0)
       return counting
     },
   ],

@@ -16,7 +16,7 @@ import { createSegment } from '../../../platform/node/storage/segment.ts'
 import type { HarmonyError } from '../../../src/base/errors.ts'
 import type { Directory, LogFile, Result } from '../../../src/platform.ts'
 import { pattern } from '../../conformance/storage-harness.ts'
-import { until } from '../network-kit.ts'
+import { until } from '../../support/waiting.ts'
 
 /**
  * `storage-writer.ts` for Node, below `node_modules`, so that the packages that stay imports are

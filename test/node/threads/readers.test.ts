@@ -16,8 +16,8 @@ import { EntryReader } from '../../../src/core-ports/entries.ts'
 import { StoredValues } from '../../../src/raft-group/versioned.ts'
 import { BTree } from '../../../src/storage/btree.ts'
 import { BufferPool } from '../../../src/storage/buffer-pool/buffer-pool.ts'
+import { until } from '../../support/waiting.ts'
 import { MemorySource } from '../../unit/storage/memory-source.ts'
-import { until } from '../network-kit.ts'
 
 let databases: Database[] = []
 afterEach(async () => {

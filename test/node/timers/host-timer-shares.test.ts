@@ -3,8 +3,8 @@ import { expect, it, onTestFinished } from 'vitest'
 import { generateSecret, type Transaction } from '../../../platform/node/entry.ts'
 import { createHost } from '../../../platform/node/hosting/entry.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { until } from '../../support/waiting.ts'
 import { temporaryFolder } from '../cli-kit.ts'
-import { until } from '../network-kit.ts'
 
 const rooms = Array.from({ length: 20 }, (_, i) => `room${i}`)
 const order = (tx: Transaction, { name, count }: { name: string; count: number }) => {

@@ -6,8 +6,9 @@ import { encodePipeFrame, type PipeFrame } from '../../../platform/network/pipe-
 import { createNodeRendezvous } from '../../../platform/node/signaling/client.ts'
 import { startSignalingServer } from '../../../platform/node/signaling/server.ts'
 import { type Pipe, pipeLowWaterBytes, type WitnessOffer } from '../../../src/platform.ts'
+import { until } from '../../support/waiting.ts'
 import { closeAll, server, toClose } from '../network/signaling-kit.ts'
-import { clock, idA, random, until } from '../network-kit.ts'
+import { clock, idA, random } from '../network-kit.ts'
 
 afterEach(closeAll)
 

@@ -8,9 +8,10 @@ import type { WitnessOffer } from '../../../src/platform.ts'
 import { Channel } from '../../../src/witness/channel.ts'
 import { answerCodec, type Request, requestCodec } from '../../../src/witness/wire.ts'
 import { appendOf, deviceId, helloTo, logId, pointOf, uploadOf } from '../../simulation/witnesses/witness-wire.ts'
+import { until } from '../../support/waiting.ts'
 import { bundle, eventOf, temporaryFolder, Watched } from '../cli-kit.ts'
 import { closeAll, toClose } from '../network/signaling-kit.ts'
-import { clock, random, until } from '../network-kit.ts'
+import { clock, random } from '../network-kit.ts'
 
 afterEach(closeAll)
 

@@ -15,9 +15,10 @@ import { helloOf } from '../../../src/witness/access.ts'
 import { Channel } from '../../../src/witness/channel.ts'
 import { answerCodec, chunkBytes, requestCodec } from '../../../src/witness/wire.ts'
 import { patiently } from '../../support/patiently.ts'
+import { until } from '../../support/waiting.ts'
 import { bundle, eventOf, linesOf, runHere, temporaryFolder, Watched } from '../cli-kit.ts'
 import { closeAll, member, open as opened, toClose } from '../network/signaling-kit.ts'
-import { clock, idA, idB, random, until } from '../network-kit.ts'
+import { clock, idA, idB, random } from '../network-kit.ts'
 
 let dir: string
 beforeEach(() => {

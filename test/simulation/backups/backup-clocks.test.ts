@@ -4,7 +4,8 @@ import { timestamp } from '../../../src/base/ids.ts'
 import { correctedTimes } from '../../../src/host/backup/commit-times.ts'
 import type { Changes } from '../../../src/host/backup/names.ts'
 import { dayMs } from '../../../tools/runs/hosts/bucket.ts'
-import { refusal, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { world } from '../hosts/saved-host.ts'
 
 async function withClock(itemBytes?: number) {
   const w = await world({}, itemBytes)

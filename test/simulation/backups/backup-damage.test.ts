@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { refusal, toLatest, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 
 type World = Awaited<ReturnType<typeof world>>

@@ -5,7 +5,8 @@ import { pause } from '../../../src/core-ports/pause.ts'
 import type { Bucket } from '../../../src/host/backup/bucket.ts'
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
-import { refusal, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { world } from '../hosts/saved-host.ts'
 
 type World = Awaited<ReturnType<typeof world>>
 

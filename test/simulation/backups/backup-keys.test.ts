@@ -6,7 +6,8 @@ import type { Bucket } from '../../../src/host/backup/bucket.ts'
 import { nameOf, newestFirst } from '../../../src/host/backup/names.ts'
 import { survey } from '../../../src/host/backup/survey.ts'
 import { hostKey } from '../../../tools/runs/hosts/machine.ts'
-import { newKey, refusal, toLatest, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 
 const generation = { folder: 'r/', number: 0, cluster: '0'.repeat(32) }

@@ -7,7 +7,8 @@ import type { BackupSettings } from '../../../src/host/backup/backup-host.ts'
 import { dayMs, SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
-import { newKey, refusal, toLatest, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 
 const saying = (text: string) => expect.stringContaining(text)
 const reportsOf = ({ reports }: HostMachine): string[] => reports.map(({ error }) => messageOf(error))

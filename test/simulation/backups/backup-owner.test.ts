@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest'
 import { epochKey } from '../../../src/host/backup/registry-rows.ts'
 import { dayMs } from '../../../tools/runs/hosts/bucket.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
-import { refusal, toLatest, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { toLatest, world } from '../hosts/saved-host.ts'
 
 type World = Awaited<ReturnType<typeof world>>
 

@@ -2,7 +2,8 @@
 import { expect, it } from 'vitest'
 import { messageOf } from '../../../src/base/errors.ts'
 import { HostMachine } from '../../../tools/runs/hosts/machine.ts'
-import { refusal, toLatest, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 
 const names = ['hall', 'shed', 'yard']

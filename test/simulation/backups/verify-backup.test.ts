@@ -7,7 +7,8 @@ import type { VerifyBackupOptions, VerifyProgress } from '../../../src/host/type
 import { SimulatedBucket } from '../../../tools/runs/hosts/bucket.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
-import { newKey, refusal, toLatest, world } from '../hosts/saved-host.ts'
+import { refusal } from '../../support/refusal.ts'
+import { newKey, toLatest, world } from '../hosts/saved-host.ts'
 import { latest } from './backup-world.ts'
 
 type World = Awaited<ReturnType<typeof world>>

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { roomTimers } from '../../../src/host/room-timers.ts'
 import type { ActionContext } from '../../../src/index.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 
 it('TIME4: an action of a sleeping room runs on one host, and on another only if that one dies', async () => {
   const calls: { readonly n: number; readonly id: string; readonly self: string }[] = []
@@ -10,7 +11,7 @@ it('TIME4: an action of a sleeping room runs on one host, and on another only if
     const isFirst = calls.every(call => call.n !== n)
     calls.push({ n, id, self: db.cluster.status().self })
     // Longer than a claim lasts, and than the room stays awake without it.
-    return new Promise<void>(resolve => void cell.cluster.world.after(isFirst ? 25_000 : 0, 'sent', resolve))
+    return sleepIn(cell.cluster, isFirst ? 25_000 : 0)
   }
   const cell: CellWorld = new CellWorld(1, {
     rules: { version: 1, actions: { mail } },

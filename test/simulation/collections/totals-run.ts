@@ -18,6 +18,7 @@ import { decodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { decodeValue } from '../../../src/core-ports/encoding/value-decode.ts'
 import type { CoreOp, Cursor } from '../../../src/core-ports/ports.ts'
 import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 
 const schema = z.object({ id: z.number(), event: z.string(), price: z.number() })
 const events = ['a', 'b', 'c']
@@ -59,7 +60,7 @@ export async function runTotals(seed: number, withFaults = true): Promise<string
     }),
   )
 
-  const pause = (ms: number) => new Promise<void>(resolve => cluster.world.after(ms, 'pause', resolve))
+  const pause = (ms: number) => sleepIn(cluster, ms)
   let isOver = false
   /** Ends with the life of its peer: a call to a peer that has crashed is never answered. */
   const repeat = async (call: () => Promise<unknown>): Promise<void> => {

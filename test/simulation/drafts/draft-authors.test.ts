@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database, DatabaseEvent, Draft, Transaction } from '../../../src/api/types.ts'
+import type { Database, DatabaseEvent, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -20,6 +20,7 @@ import { draftsOf, type Note } from '../../../src/sync/client/guest-drafts.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
+import { codeOfDraft } from '../../support/outcomes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const [id, text] = [z.number(), z.string().optional()]
@@ -124,7 +125,7 @@ async function scene(kind: Kind, ofRoom: Release) {
     /** Returns the codes of the drafts that were listed. */
     const send = async () => {
       allow()
-      return Promise.all((await db.drafts.ready).map(codeOf))
+      return Promise.all((await db.drafts.ready).map(codeOfDraft))
     }
     const show = async () => {
       const list = db.collections.notes.live()
@@ -138,12 +139,6 @@ async function scene(kind: Kind, ofRoom: Release) {
   const quit = (db: App) => db.close().then(() => profile.stop('kept'))
   return { cluster, open, quit, sleep, errors, stored: (host.db as unknown as App).collections.notes }
 }
-
-const codeOf = ({ committed }: Draft): Promise<string> =>
-  committed.then(
-    () => 'ok',
-    ({ cause, code }) => cause?.code ?? code,
-  )
 
 function story(
   kind: Kind,
@@ -162,7 +157,7 @@ describe('D31', () => {
     const tabs = [await open(first, { name: 'old' }), await open(first, { name: 'new' })]
     const drafts = [1, 1, 0, 1, 0].map((tab, id) => tabs[tab]!.db.mutate.sign(id))
     for (const { send } of tabs) void send()
-    await Promise.all(drafts.map(codeOf))
+    await Promise.all(drafts.map(codeOfDraft))
     expect((await stored.find()).map(({ body }) => body)).toEqual(['new', 'new', 'old', 'new', 'old'])
   })
 
@@ -192,7 +187,7 @@ describe('D31', () => {
       ]
       await given.sleep()
       void send()
-      expect(await Promise.all(drafts.map(codeOf))).toEqual(['ok', 'ok', 'ok', 'ok'])
+      expect(await Promise.all(drafts.map(codeOfDraft))).toEqual(['ok', 'ok', 'ok', 'ok'])
     })
 
   story('peer', 'another tab takes over all kinds of drafts at once', first, async ({ open, sleep, stored }) => {

@@ -19,6 +19,7 @@ import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
+import { codeOfDraft } from '../../support/outcomes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())
@@ -132,7 +133,7 @@ async function scene(kind: Kind) {
     async function send() {
       const drafts = db.drafts.current!
       release()
-      return Promise.all(drafts.map(codeOf))
+      return Promise.all(drafts.map(codeOfDraft))
     }
     return { db, items: items!, orders: orders!, send, outbox }
   }
@@ -141,12 +142,6 @@ async function scene(kind: Kind) {
   const line = { cut: () => world.leave(host), mend: () => world.serve(host, rules) }
   return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line, disk: process.disk }
 }
-
-const codeOf = ({ committed }: Draft): Promise<string> =>
-  committed.then(
-    () => 'ok',
-    ({ cause }) => cause.code,
-  )
 
 const storiesOf = (kind: Kind) => (title: string, run: (given: Awaited<ReturnType<typeof scene>>) => Promise<void>) =>
   it(title, async () => {
@@ -238,7 +233,7 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
     first.db.draft.orders.delete(early!.id)
     await first.db.close()
     const { db, send } = await open()
-    const codes = [...(await send()), await codeOf(db.draft.orders.delete(late!.id))]
+    const codes = [...(await send()), await codeOfDraft(db.draft.orders.delete(late!.id))]
     expect([codes, await room.collections.orders.count(), errors]).toEqual(
       kind === 'peer'
         ? [['ok', 'ok', 'ok', 'ok'], 0, []]
@@ -300,7 +295,7 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect([await send(), items.current]).toMatchObject([['EXISTS', 'ABSENT'], [eggs]])
       await sleep()
       const again = [create(db), db.draft.items.update('a', milk)]
-      expect(await Promise.all(again.map(codeOf))).toEqual(['EXISTS', 'ok'])
+      expect(await Promise.all(again.map(codeOfDraft))).toEqual(['EXISTS', 'ok'])
     })
 
     story(`D24 the drafts on a withdrawn ${name} are refused`, async ({ open, sleep, stored }) => {
@@ -337,7 +332,7 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       await Promise.all([send(), withdrawn])
       const deleted = db.draft.items.delete(items.current![0]!.id)
       await stored.insert({ id: 'a', ...eggs })
-      expect([await codeOf(deleted), await stored.count()]).toEqual(['ABSENT', 1])
+      expect([await codeOfDraft(deleted), await stored.count()]).toEqual(['ABSENT', 1])
     })
 
     story(`D24 an update of a known document goes on after a refused ${name}`, async ({ open, stored, sleep }) => {
@@ -446,7 +441,7 @@ describe.each(['peer', 'member', 'guest'] as const)('the tabs of a %s', kind => 
       /** Returns the codes of the drafts, as the editor hears them. */
       async function send(first?: 'withdrawn') {
         await sleep()
-        const codes = Promise.all(editor.db.drafts.current!.map(codeOf))
+        const codes = Promise.all(editor.db.drafts.current!.map(codeOfDraft))
         if (by === 'a frozen author') for (const change of unheard) onChange(change)
         if (by === 'a later one') await author.db.close()
         const sender = by === 'a later one' ? await open() : by === 'the editor' ? editor : author
@@ -585,7 +580,7 @@ describe.each(['member', 'guest'] as const)('a %s that reuses an id', kind => {
         await updated.kept
         await stored.insert({ id: 'a', ...eggs })
         await line.mend()
-        expect(await Promise.all([created, updated].map(codeOf))).toEqual(['EXISTS', 'ABSENT'])
+        expect(await Promise.all([created, updated].map(codeOfDraft))).toEqual(['EXISTS', 'ABSENT'])
       })
 
   story('D24 knows a document from find after its live query has ended', async ({ open, sleep, stored }) => {
@@ -599,7 +594,7 @@ describe.each(['member', 'guest'] as const)('a %s that reuses an id', kind => {
     await send()
     await db.collections.items.find()
     const again = [creators.insert(db), db.draft.items.update('a', milk)]
-    expect(await Promise.all(again.map(codeOf))).toEqual(['EXISTS', 'ok'])
+    expect(await Promise.all(again.map(codeOfDraft))).toEqual(['EXISTS', 'ok'])
   })
 })
 
@@ -626,7 +621,7 @@ describe('a lost id that only one tab knows', () => {
     await (await open('ada', true, { tab: 1 })).send()
     const { refuse } = outbox
     outbox.refuse = () => Promise.reject(new HarmonyError('QUOTA', 'the disk is full'))
-    const code = codeOf(db.draft.orders.delete(id))
+    const code = codeOfDraft(db.draft.orders.delete(id))
     await sleep(30_000)
     outbox.refuse = refuse
     expect(await code).toBe('ABSENT')
@@ -727,7 +722,7 @@ describe('a late token', () => {
       line.cut()
       const late = sleep(8000).then(() => token)
       const { db, send } = await open(() => late)
-      const outcome = codeOf(db.draft.items.insert({ id: 'new' })).catch(() => 'ok')
+      const outcome = codeOfDraft(db.draft.items.insert({ id: 'new' })).catch(() => 'ok')
       send().catch(() => {})
       if (token !== jwt) await line.mend()
       await sleep(30_000)

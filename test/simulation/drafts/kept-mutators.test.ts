@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
-import type { Database, Draft, Transaction } from '../../../src/api/types.ts'
+import type { Database, Transaction } from '../../../src/api/types.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
@@ -19,6 +19,7 @@ import { draftsOf, type Note } from '../../../src/sync/client/guest-drafts.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
+import { codeOfDraft } from '../../support/outcomes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 type Row = Record<string, unknown>
@@ -99,7 +100,7 @@ async function scene(kind: 'peer' | 'guest') {
       async send() {
         const drafts = await db.drafts.ready
         allow()
-        return Promise.all(drafts.map(codeOf))
+        return Promise.all(drafts.map(codeOfDraft))
       },
       quit: () => db.close().then(() => profile.stop('kept')),
     }
@@ -114,12 +115,6 @@ async function scene(kind: 'peer' | 'guest') {
   }
   return { cluster, start, open, carry, sleep: () => pause(clock, 5000) }
 }
-
-const codeOf = ({ committed }: Draft): Promise<string> =>
-  committed.then(
-    () => 'ok',
-    ({ cause, code }) => cause?.code ?? code,
-  )
 
 const first = release(declaring('title price seen'))
 const steps = [renameField('title', 'name'), convertField('price', (euros: number) => euros * 100), dropField('seen')]
@@ -142,7 +137,7 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
     expect(refused).toMatchObject({ state: 'refused', code: 'VALIDATION', args: { price: 3 } })
     expect(refused!.reason).toContain('"save" was made before version 2 of "rows", whose keepMutators')
     expect([await room.collections.rows.count(), await room.get('count')]).toEqual([0, 1])
-    expect(await codeOf(db.mutate['save']!({ price: 300 }))).toBe('ok')
+    expect(await codeOfDraft(db.mutate['save']!({ price: 300 }))).toBe('ok')
   })
 
   story('D38 a preview does not run it either', second(), async ({ carry, sleep }) => {
@@ -188,7 +183,7 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
   story('D38 a schema that shows no fields has a version all the same', hidden, async ({ carry }) => {
     const { db, send } = await carry(release(opaque), hidden, [['count']])
     expect(await send()).toEqual(['VALIDATION'])
-    expect(await codeOf(db.mutate['count']!(undefined))).toBe('ok')
+    expect(await codeOfDraft(db.mutate['count']!(undefined))).toBe('ok')
   })
 
   const migrate = (old: Row) => old
@@ -245,7 +240,7 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       const { db, allow } = await open(first)
       allow()
       const draft = db.draft.rows.insert({ id: 1, seen: true })
-      expect(await codeOf(draft)).toBe('VALIDATION')
+      expect(await codeOfDraft(draft)).toBe('VALIDATION')
       expect(draft.reason).toMatch(/seen: .*dropField/)
     })
 
@@ -253,7 +248,7 @@ describe.each(['peer', 'guest'] as const)('on a %s', kind => {
       const { db, allow } = await open(first)
       allow()
       const drafts = [db.mutate['save']!({ price: 3 }), db.mutate['count']!(undefined)]
-      expect(await Promise.all(drafts.map(codeOf))).toEqual(['VALIDATION', 'ok'])
+      expect(await Promise.all(drafts.map(codeOfDraft))).toEqual(['VALIDATION', 'ok'])
     })
   }
 

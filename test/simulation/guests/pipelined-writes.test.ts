@@ -19,6 +19,7 @@ import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { MemberLimits } from '../../../src/sync/rules/limits.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { resultRows } from '../../../src/sync/server/call-results.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { runDrained } from '../drained-run.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -141,7 +142,7 @@ it.each(['draft', 'collections'] as const)('round trips until another device sho
       for (const id of upTo(count)) void writer[way].cards.update(id, { n })
       // Chains of promises advance only with events, so these have to be frequent.
       while (list.current![count - 1]!.n !== n || upTo(count).some(id => list.current![id]!.n !== n))
-        await new Promise<void>(resolve => void cluster.world.after(0.02, 'poll', resolve))
+        await sleepIn(cluster, 0.02)
       const took = (clock.now() - startMs) / roundTripMs
       await sleep(1_000)
       return took

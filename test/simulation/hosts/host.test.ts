@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import type { Database, Who } from '../../../src/api/types.ts'
-import { isHarmonyError } from '../../../src/base/errors.ts'
 import { encodeText } from '../../../src/base/text.ts'
 import type { RoomService, SleepNote } from '../../../src/host/ports.ts'
 import { HostMachine, hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
+import { harmonyCodeOf } from '../../support/errors.ts'
 import { bellsWith } from './host-run.ts'
 
 const newKey = `hs1_${'n'.repeat(26)}`
@@ -35,20 +35,14 @@ function gate(): { readonly passed: Promise<void>; open(): void } {
   return { passed, open }
 }
 
-const codeOf = (work: Promise<unknown>): Promise<unknown> =>
-  work.then(
-    () => 'done',
-    error => (isHarmonyError(error) ? error.code : error),
-  )
-
 describe('creating and deleting', () => {
   it('HOST1: an unknown name creates nothing', async () => {
     const { host, machine, run } = await started({ rules: { version: 1, create: () => true } })
     const before = host.registry.db.status().log.lastIndex
-    expect(await run(codeOf(host.enter('none', { who: user('a:1') })))).toBe('ABSENT')
-    expect(await run(codeOf(host.use('none', () => {})))).toBe('ABSENT')
+    expect(await run(harmonyCodeOf(host.enter('none', { who: user('a:1') })))).toBe('ABSENT')
+    expect(await run(harmonyCodeOf(host.use('none', () => {})))).toBe('ABSENT')
     expect(await run(host.rooms.delete('none'))).toBe(false)
-    expect(await run(codeOf(host.rooms.update('none', {})))).toBe('ABSENT')
+    expect(await run(harmonyCodeOf(host.rooms.update('none', {})))).toBe('ABSENT')
     expect(machine.opened).toEqual(['local', 'register'])
     expect(host.registry.db.status().log.lastIndex).toBe(before)
     expect(host.counters).toMatchObject({ wakes: 0, wakeFailures: 0 })
@@ -89,7 +83,7 @@ describe('creating and deleting', () => {
     }
     const { host, machine, run, ids } = await started({ rules: { version: 1, create: () => true, setUp } }, 'good')
     await expect(run(host.rooms.create('throws'))).rejects.toThrow('a secret of the app')
-    expect(await run(codeOf(host.rooms.create('hangs')))).toBe('TIMEOUT')
+    expect(await run(harmonyCodeOf(host.rooms.create('hangs')))).toBe('TIMEOUT')
     await expect(run(host.enter('throws', { who: user('a:1'), create: true }))).rejects.toMatchObject({
       code: 'REFUSED',
       message: 'the room "throws" could not be set up',
@@ -107,7 +101,7 @@ describe('creating and deleting', () => {
     }
     const limits = { creationsPerUser: 2, roomsMax: 3 }
     const { host, run, restart } = await started({ rules: { version: 1, create }, limits })
-    const visit = (id: string, room: string) => run(codeOf(host.enter(room, { who: user(id), create: true })))
+    const visit = (id: string, room: string) => run(harmonyCodeOf(host.enter(room, { who: user(id), create: true })))
     for (const room of ['no', 'truthy', 'why', 'throws']) expect(await visit('a:1', room), room).toBe('FORBIDDEN')
     await expect(run(host.enter('why', { who: user('a:1'), create: true }))).rejects.toThrow(': pay first')
     expect(await visit('a:1', 'hangs')).toBe('TIMEOUT')
@@ -124,7 +118,7 @@ describe('creating and deleting', () => {
     ])
     expect(host.counters.refusals).toMatchObject({ creationsPerUser: 1, roomsMax: 1 })
     const without = await restart({ rules: { version: 1 }, limits: {} })
-    expect(await run(codeOf(without.enter('six', { who: user('a:3'), create: true })))).toBe('FORBIDDEN')
+    expect(await run(harmonyCodeOf(without.enter('six', { who: user('a:3'), create: true })))).toBe('FORBIDDEN')
   })
 
   it('creates more rooms at once than may be awake', async () => {
@@ -138,7 +132,7 @@ describe('creating and deleting', () => {
     // One after the other, they would not end within their time.
     machine.diskOf('register').slowSyncMs = 2_000
     const names = [...'abcdefghijklmnop']
-    const codes = await run(Promise.all(names.map(name => codeOf(host.rooms.create(name)))))
+    const codes = await run(Promise.all(names.map(name => harmonyCodeOf(host.rooms.create(name)))))
     expect(codes.sort()).toEqual([...Array(2).fill('QUOTA'), ...Array(14).fill('done')])
     const existed = await run(Promise.all(names.map(name => host.rooms.delete(name))))
     expect(existed.filter(Boolean)).toHaveLength(14)
@@ -162,8 +156,8 @@ describe('creating and deleting', () => {
     await run(room.db.put('k', 1))
     expect(await run(host.rooms.delete('hall'))).toBe(true)
     const { id } = await run(host.rooms.create('hall'))
-    expect(await run(codeOf(room.db.put('k', 2)))).toBe('CLOSED')
-    expect(await run(codeOf(host.attend(room.row)))).toBe('ABSENT')
+    expect(await run(harmonyCodeOf(room.db.put('k', 2)))).toBe('CLOSED')
+    expect(await run(harmonyCodeOf(host.attend(room.row)))).toBe('ABSENT')
     release()
     expect(await use('hall', db => db.get('k'))).toBeUndefined()
     expect(id).not.toBe(ids.hall)
@@ -173,7 +167,7 @@ describe('creating and deleting', () => {
   it('HOST5: a deletion ends a creation', async () => {
     const setUp = gate()
     const { host, machine, cluster, run } = await started({ rules: { version: 1, setUp: () => setUp.passed } })
-    const creating = codeOf(host.rooms.create('hall'))
+    const creating = harmonyCodeOf(host.rooms.create('hall'))
     await cluster.advance(500)
     await run(host.rooms.delete('hall'))
     setUp.open()
@@ -307,7 +301,7 @@ describe('sleep', () => {
     const writing = host.use('hall', db => db.put('k', 1))
     void host.use('hall', () => new Promise(() => {}))
     const closing = host.close()
-    expect(await codeOf(host.use('hall', () => {}))).toBe('CLOSED')
+    expect(await harmonyCodeOf(host.use('hall', () => {}))).toBe('CLOSED')
     await run(Promise.all([writing, closing]))
     await restart()
     expect(await use('hall', db => db.get('k'))).toBe(1)
@@ -318,15 +312,17 @@ describe('HOST6: limits of a room', () => {
   it('bytes: refuses what adds data, also of writes at the same time, and lets the room shrink', async () => {
     const { host, run, use } = await started({ roomLimits: { bytes: 10_000 } }, 'hall')
     const value = 'x'.repeat(1_000)
-    const codes = await use('hall', db => Promise.all([...'abcdefghijkl'].map(key => codeOf(db.put(key, value)))))
+    const codes = await use('hall', db =>
+      Promise.all([...'abcdefghijkl'].map(key => harmonyCodeOf(db.put(key, value)))),
+    )
     expect(codes).toEqual([...Array(9).fill('done'), 'QUOTA', 'QUOTA', 'QUOTA'])
     await run(host.rooms.update('hall', { limits: { bytes: 2_000 } }))
     await use('hall', async db => {
-      expect(await codeOf(db.transaction(tx => tx.put('z', 1)))).toBe('QUOTA')
+      expect(await harmonyCodeOf(db.transaction(tx => tx.put('z', 1)))).toBe('QUOTA')
       const prepared = await db.begin()
       prepared.put('z', 1)
-      expect(await codeOf(prepared.prepare())).toBe('QUOTA')
-      expect(await codeOf(db.put('a', `${value}x`))).toBe('QUOTA')
+      expect(await harmonyCodeOf(prepared.prepare())).toBe('QUOTA')
+      expect(await harmonyCodeOf(db.put('a', `${value}x`))).toBe('QUOTA')
       await db.put('a', 'y'.repeat(1_000))
       await db.batch([
         { type: 'delete', key: 'b' },
@@ -344,7 +340,7 @@ describe('HOST6: limits of a room', () => {
   it('writesPerSecond: refuses at once and retryably, in that room alone', async () => {
     const { host, cluster, run, use } = await started({}, 'slow', 'other')
     await run(host.rooms.update('slow', { limits: { writesPerSecond: 2 } }))
-    const burst = (db: Database) => Promise.all([1, 2, 3].map(n => codeOf(db.put(n, n))))
+    const burst = (db: Database) => Promise.all([1, 2, 3].map(n => harmonyCodeOf(db.put(n, n))))
     expect(await use('slow', burst)).toEqual(['done', 'done', 'TIMEOUT'])
     await expect(use('slow', db => db.transaction(tx => tx.put(1, 1)))).rejects.toMatchObject({
       retryable: true,
@@ -373,7 +369,7 @@ describe('HOST6: limits of a room', () => {
       for (const key of 'abc') await db.put(key, 'x'.repeat(100))
     }
     await run(host.create('copy', { fill }))
-    expect(await use('copy', db => codeOf(db.put('d', 1)))).toBe('QUOTA')
+    expect(await use('copy', db => harmonyCodeOf(db.put('d', 1)))).toBe('QUOTA')
   })
 })
 
@@ -414,7 +410,8 @@ describe('failures', () => {
     await use('failed', db => db.put('k', 1))
     machine.diskOf(ids.full!).full = true
     machine.diskOf(ids.failed!).failNextSync()
-    for (const room of ['full', 'failed']) expect(await use(room, db => codeOf(db.put('x', 'x')))).not.toBe('done')
+    for (const room of ['full', 'failed'])
+      expect(await use(room, db => harmonyCodeOf(db.put('x', 'x')))).not.toBe('done')
     await use('other', db => db.put('k', 1))
     expect(new Set(machine.reports.map(({ room }) => room))).toEqual(new Set(['full', 'failed']))
     machine.diskOf(ids.full!).full = false
@@ -427,7 +424,7 @@ describe('failures', () => {
     const { host, machine, run } = await started()
     expect(host.isReady).toBe(true)
     machine.diskOf(store).failNextSync()
-    expect(await run(codeOf(host.rooms.create('hall')))).not.toBe('done')
+    expect(await run(harmonyCodeOf(host.rooms.create('hall')))).not.toBe('done')
     expect(host.isReady).toBe(false)
     expect(machine.reports[0]).toMatchObject({ error: { message: expect.stringContaining('restart the host') } })
   })

@@ -61,5 +61,3 @@ export async function world(given: MachineOptions = {}, itemBytes = 20) {
   const { id } = await cluster.run(w.host.rooms.create('hall', { labels: { team: 'acme' } }))
   return Object.assign(w, { id })
 }
-
-export const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })

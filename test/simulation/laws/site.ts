@@ -8,6 +8,7 @@ import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { room } from '../../released/app.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { runDrained } from '../drained-run.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ofTab } from '../members/member-run.ts'
@@ -70,7 +71,7 @@ export class Site {
   }
 
   pause(ms: number): Promise<void> {
-    return new Promise(resolve => void this.cluster.world.after(ms, 'pause', resolve))
+    return sleepIn(this.cluster, ms)
   }
 
   async start(app: App): Promise<void> {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import type { Database, SpaceBatch } from '../../../src/api/types.ts'
 import { seedsOf } from '../../support/seeds.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 
 const spaces = ['a', 'b', 'c'] as const
 
@@ -120,7 +121,7 @@ class Fallible {
   }
 
   pause(ms: number): Promise<void> {
-    return new Promise(resolve => void this.cluster.world.after(ms, 'the test goes on', () => resolve()))
+    return sleepIn(this.cluster, ms)
   }
 }
 

@@ -13,6 +13,7 @@ import { loadOwnMerge, Replica } from '../../../src/sync/replica/replica.ts'
 import { sideOf, versionBytes } from '../../../src/sync/replica/replica-layout.ts'
 import { keysIn as scanOf } from '../../../src/sync/replica/stored-replica.ts'
 import { seedsOf } from '../../support/seeds.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ofTab } from './member-run.ts'
 
@@ -47,7 +48,7 @@ function household(seed: number | string) {
   }
   return {
     ...{ cluster, world, host, phone, serve },
-    pause: (ms: number) => new Promise<void>(resolve => void cluster.world.after(ms, 'pause', resolve)),
+    pause: (ms: number) => sleepIn(cluster, ms),
     backUp: () => shelf.copyFrom(disk),
     restart(files: 'own' | 'older'): Promise<void> {
       world.leave(host)

@@ -17,6 +17,7 @@ import { bodyBytesMax, decodeCommits } from '../../../src/sync/protocol/compact-
 import { fromPayload } from '../../../src/sync/protocol/payload.ts'
 import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const steps = 60
@@ -47,7 +48,7 @@ export async function runMembers(seed: number) {
   const peers = await cluster.peers(3, { checkpointBytes: 200_000 })
   const [steady, ...mortal] = peers as [(typeof peers)[0], ...typeof peers]
   const world = new GuestWorld(cluster, `${seed}`)
-  const pause = (ms: number) => new Promise<void>(resolve => void cluster.world.after(ms, 'pause', resolve))
+  const pause = (ms: number) => sleepIn(cluster, ms)
   const rules: Rules = {
     version: 1,
     async access(_, read) {

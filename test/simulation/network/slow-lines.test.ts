@@ -6,6 +6,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
 import type { Database } from '../../../src/index.ts'
 import { isDeep } from '../../support/seeds.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { someOf } from '../seeds.ts'
 
 const collections = {
@@ -35,7 +36,7 @@ async function voters(seed: number, line: LineOptions) {
   const followers = peers.filter(peer => peer !== leader) as [SimulatedPeer, SimulatedPeer]
   const { term } = statusOf(leader)
   const elections = (): number => Math.max(...peers.map(peer => statusOf(peer).term)) - term
-  const pause = (ms: number) => new Promise<void>(resolve => void cluster.world.after(ms, 'a client pauses', resolve))
+  const pause = (ms: number) => sleepIn(cluster, ms)
   return { cluster, peers, leader, followers, elections, pause }
 }
 

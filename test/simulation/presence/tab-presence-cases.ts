@@ -19,6 +19,7 @@ import { decodeHostMessage } from '../../../src/sync/protocol/answers.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { SimulatedBrowser } from '../../../tools/runs/workloads/tabs/browser.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 /** Until a silent tab is off every list. */
@@ -355,7 +356,7 @@ export const cases: Readonly<Record<string, () => Promise<void>>> = {
       const { cluster, write, flatmate } = await hosted('slow rule', { [rule]: slow })
       const [ada, bob] = [await flatmate('ada', 0), await flatmate('bob', 0)]
       const seen = [ada, bob].flatMap(({ db }) => [wavesAt(db), listsAt(db)])
-      delay = new Promise(resolve => cluster.world.after(500, 'rule', resolve))
+      delay = sleepIn(cluster, 500)
       await write([prefix, 'token:bob'], verdict)
       ada.db.presence.set('late')
       for (const { db } of [ada, bob]) db.presence.send('wave', 'late')

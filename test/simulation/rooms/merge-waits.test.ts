@@ -1,10 +1,11 @@
 /** Joins with `onConflict` that have to wait for the room, and those of a member (ROOM13-15). */
 import { expect, test } from 'vitest'
 import { coreOf } from '../../../platform/simulation/cluster.ts'
-import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
+import { simulate } from '../../../platform/simulation/entry.ts'
 import { joinOnOpen } from '../../../src/database/joins.ts'
 import type { Database } from '../../../src/index.ts'
 import { isDeep } from '../../support/seeds.ts'
+import { advanceUntil } from '../../support/virtual-time.ts'
 
 const merging = { onConflict: 'merge' } as const
 const decisions = ['merge', 'discard-local'] as const
@@ -12,11 +13,6 @@ const ignore = (): void => {}
 
 interface Device {
   readonly db: Pick<Database, 'scan'>
-}
-
-async function until(cluster: SimulatedCluster, holds: () => boolean): Promise<void> {
-  for (const byMs = cluster.nowMs + 60_000; !holds(); await cluster.advance(1))
-    if (cluster.nowMs > byMs) throw new Error(`${holds} does not come to hold`)
 }
 
 /** The laptop has the only vote, and the phone has joined it. Notes name their device. */
@@ -66,7 +62,10 @@ test.each(interruptions)('ROOM14 a device that %s, loses the room and %s gets it
   cluster.shape('tablet', { bytesPerMs: 1000 })
   tablet.db.cluster.join(link, merging).catch(ignore)
   const core = coreOf(tablet)
-  await until(cluster, () => core.timeline() === coreOf(laptop).timeline() && steps[step](core.peer.summary().raft))
+  await advanceUntil(
+    cluster,
+    () => core.timeline() === coreOf(laptop).timeline() && steps[step](core.peer.summary().raft),
+  )
   laptop.crash()
   cluster.isolate('tablet')
   await cluster.run(tablet.db.mutate.note('draft').kept)
@@ -94,7 +93,7 @@ test('STAGE6 no call answers from the empty store while a cancelled merge gets i
   const { clusterId } = db.cluster.status()
   const cancel = new AbortController()
   db.cluster.join(link, { ...merging, signal: cancel.signal }).catch(ignore)
-  await until(cluster, () => db.cluster.status().clusterId !== clusterId)
+  await advanceUntil(cluster, () => db.cluster.status().clusterId !== clusterId)
   cluster.isolate('tablet')
   cancel.abort()
   const calls: Promise<unknown>[] = []
@@ -114,7 +113,7 @@ test('STAGE6 no call answers from the empty store while a cancelled merge gets i
 test('discard-local also discards what an interrupted merge has put aside', async () => {
   const { cluster, laptop, tablet, link, notesOf } = await household('second thought')
   tablet.db.cluster.join(link, merging).catch(ignore)
-  await until(cluster, () => coreOf(tablet).timeline() === coreOf(laptop).timeline())
+  await advanceUntil(cluster, () => coreOf(tablet).timeline() === coreOf(laptop).timeline())
   cluster.isolate('tablet')
   const leaving = tablet.db.cluster.leave()
   await cluster.run(Promise.all([leaving, joinOnOpen(coreOf(tablet), { link, onConflict: 'discard-local' }, true)]))
@@ -128,7 +127,7 @@ async function split(seed: string) {
   const home = await household(seed)
   const { cluster, laptop, phone } = home
   laptop.crash()
-  await until(cluster, () => phone.db.cluster.status().health === 'no-quorum')
+  await advanceUntil(cluster, () => phone.db.cluster.status().health === 'no-quorum')
   await cluster.run(phone.db.cluster.recover({ confirmDataLoss: true }))
   await cluster.run(phone.db.mutate.note('phone').committed)
   await laptop.open()
@@ -229,7 +228,7 @@ test('a live result goes from the data of the device to the merged ones in one s
 test('after a reload in the middle of a merge, the first result has the data of the device', async () => {
   const { cluster, tablet, link } = await household('reload')
   tablet.db.cluster.join(link, merging).catch(ignore)
-  await until(cluster, () => tablet.db.cluster.status().merge === 'adding')
+  await advanceUntil(cluster, () => tablet.db.cluster.status().merge === 'adding')
   tablet.crash('kept')
   const live = (await tablet.open()).live(['notes'], read => read.get(['note', 'tablet']))
   expect(await cluster.run(live.ready)).toBe('tablet')

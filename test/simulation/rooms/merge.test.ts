@@ -9,6 +9,7 @@ import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { collection, type Database, type MergeConflict, type Transaction } from '../../../src/index.ts'
 import { settled } from '../../../src/peer-core/writes.ts'
 import { isDeep, seedsOf } from '../../support/seeds.ts'
+import { advanceUntil } from '../../support/virtual-time.ts'
 
 const via = 'wss://app.example/signal'
 const merging = { onConflict: 'merge' } as const
@@ -42,10 +43,7 @@ async function conflictsOf(db: Pick<Database, 'cluster'>): Promise<MergeConflict
 }
 
 /** A merge may wait a minute for the room to remove a former id of its device. */
-async function until(cluster: SimulatedCluster, holds: () => boolean): Promise<void> {
-  for (const byMs = cluster.nowMs + 120_000; !holds(); await cluster.advance(1))
-    if (cluster.nowMs > byMs) throw new Error(`${holds} does not come to hold`)
-}
+const until = (cluster: SimulatedCluster, holds: () => boolean) => advanceUntil(cluster, holds, 120_000)
 
 async function devices(seed: string | number, encryptionKey?: CryptoKey, isByName = false) {
   const cluster = simulate(seed)

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
+import { answerOrCode } from '../../support/errors.ts'
 import type { Host } from '../hosts/simulated-host.ts'
 import { hosts } from '../hosts/simulated-host.ts'
 
@@ -16,8 +16,6 @@ function open(host: Host, options: Parameters<Host['join']>[0] = {}): number {
   expect(host.join({ ...background, ...options })).toBeUndefined()
   return host.world.nowMs - nowMs
 }
-
-const codeOf = (answer: unknown): unknown => (answer instanceof HarmonyError ? answer.code : answer)
 
 describe('a former member without a network', () => {
   it('is open at once, reads locally, refuses writes, and joins when the network is back', () => {
@@ -32,7 +30,7 @@ describe('a former member without a network', () => {
     c.restart()
     expect(open(c)).toBeLessThan(200)
     expect(c.get('k', 'local')).toBe('1')
-    expect(codeOf(c.put('k', '2'))).toBe('NO_QUORUM')
+    expect(answerOrCode(c.put('k', '2'))).toBe('NO_QUORUM')
     world.run(120_000)
     expect(c.status.room).toBe('r')
     world.network.signaling.setDown(false)
@@ -73,8 +71,8 @@ describe('a newcomer that may not found the room', () => {
     const world = new World(4)
     const [late, a] = hosts(world, 2) as [Host, Host]
     expect(open(late, { bootstrap: false })).toBeLessThan(200)
-    expect(codeOf(late.put('k', 'mine'))).toBe('NO_QUORUM')
-    expect(codeOf(late.get('k'))).toBe('NO_QUORUM')
+    expect(answerOrCode(late.put('k', 'mine'))).toBe('NO_QUORUM')
+    expect(answerOrCode(late.get('k'))).toBe('NO_QUORUM')
     world.run(120_000)
     expect(late.status).toMatchObject({ health: 'no-quorum', hasData: false, room: 'r' })
     expect(a.join()).toBeUndefined()
@@ -110,14 +108,14 @@ describe('a room', () => {
     const world = new World(8)
     const [a, b] = hosts(world, 2) as [Host, Host]
     expect(a.join()).toBeUndefined()
-    expect(codeOf(b.join({ ...background, secret: 'hs1_anothersecretanothersecretxx' }))).toBe('UNAUTHORIZED')
+    expect(answerOrCode(b.join({ ...background, secret: 'hs1_anothersecretanothersecretxx' }))).toBe('UNAUTHORIZED')
   })
 
   it('reports a wrong secret once', () => {
     const world = new World(7)
     const [a, b] = hosts(world, 2) as [Host, Host]
     expect(a.join()).toBeUndefined()
-    expect(codeOf(b.join({ secret: 'hs1_anothersecretanothersecretxx' }))).toBe('UNAUTHORIZED')
+    expect(answerOrCode(b.join({ secret: 'hs1_anothersecretanothersecretxx' }))).toBe('UNAUTHORIZED')
     expect(b.told).toEqual(['error UNAUTHORIZED'])
   })
 })

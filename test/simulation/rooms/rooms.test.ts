@@ -1,9 +1,9 @@
 /** Founding, joining, partitioning and leaving rooms, with complete peers on simulated hosts. */
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { encodeText } from '../../../src/base/text.ts'
 import { writeOf } from '../../../tools/runs/client.ts'
+import { answerOrCode } from '../../support/errors.ts'
 import { Host, hosts } from '../hosts/simulated-host.ts'
 import { someOf } from '../seeds.ts'
 
@@ -14,7 +14,6 @@ function joined(seed: number, count: number): { world: World; all: Host[] } {
   return { world, all }
 }
 
-const codeOf = (answer: unknown): unknown => (answer instanceof HarmonyError ? answer.code : answer)
 const leaderOf = (all: readonly Host[]): Host => all.find(host => host.status.raft.role === 'leader') as Host
 
 /** Two pairs of hosts without a way to each other, of which each is told to found the room. */
@@ -111,7 +110,7 @@ describe('rooms', () => {
     solo.crash('kept')
     solo.restart()
     expect(solo.status.raft.firstIndex).toBeGreaterThan(2)
-    expect(codeOf(solo.join())).toBe('ROOM_CONFLICT')
+    expect(answerOrCode(solo.join())).toBe('ROOM_CONFLICT')
     expect(solo.get('whose', 'local')).toBe(large)
   })
 
@@ -120,7 +119,7 @@ describe('rooms', () => {
     expect(all[0]?.put('k', 'room')).toBe('ok')
     const solo = new Host(world, 'solo').open()
     expect(solo.put('k', 'solo')).toBe('ok')
-    expect(codeOf(solo.join())).toBe('ROOM_CONFLICT')
+    expect(answerOrCode(solo.join())).toBe('ROOM_CONFLICT')
     expect(solo.get('k')).toBe('solo')
     expect(solo.join({ onConflict: 'discard-local' })).toBeUndefined()
     expect(solo.get('k')).toBe('room')
@@ -132,7 +131,7 @@ describe('rooms', () => {
     const solo = new Host(world, 'solo').open()
     expect(solo.put('k', 'solo')).toBe('ok')
     solo.crash()
-    expect(codeOf(solo.restart().join())).toBe('ROOM_CONFLICT')
+    expect(answerOrCode(solo.restart().join())).toBe('ROOM_CONFLICT')
     expect(solo.get('k')).toBe('solo')
   })
 
@@ -149,7 +148,7 @@ describe('rooms', () => {
   it('refuse a wrong secret with UNAUTHORIZED, without affecting other members', () => {
     const { world, all } = joined(9, 3)
     const stranger = new Host(world, 'stranger').open()
-    expect(codeOf(stranger.join({ secret: 'hs1_wrongwrongwrongwrongwrongwr' }))).toBe('UNAUTHORIZED')
+    expect(answerOrCode(stranger.join({ secret: 'hs1_wrongwrongwrongwrongwrongwr' }))).toBe('UNAUTHORIZED')
     expect(all[1]?.put('k', '1')).toBe('ok')
     expect(all[2]?.get('k')).toBe('1')
   })
@@ -174,7 +173,7 @@ describe('partitions', () => {
       world.network.isolate(away.name)
       const cutMs = world.nowMs
       const [put, get] = [away.put('k', 'cut'), away.get('k')]
-      expect([codeOf(put), codeOf(get)]).toEqual(['NO_QUORUM', 'NO_QUORUM'])
+      expect([answerOrCode(put), answerOrCode(get)]).toEqual(['NO_QUORUM', 'NO_QUORUM'])
       expect(world.nowMs - cutMs).toBeLessThan(3000)
       expect(away.get('k', 'local')).toBe('before')
       expect(world.runUntil(() => others.some(host => host.status.raft.role === 'leader'), 5000)).toBe(true)
@@ -236,7 +235,7 @@ describe('coming and going', () => {
       world.runUntil(() => seen().every(one => !one.voters.includes(id) && !one.learners.includes(id)), 10_000),
     ).toBe(true)
     expect(leaver.status.health).toBe('left')
-    expect(codeOf(leaver.put('k', '2'))).toBe('NOT_MEMBER')
+    expect(answerOrCode(leaver.put('k', '2'))).toBe('NOT_MEMBER')
     expect(leaver.get('k', 'local')).toBe('1')
     expect(others[0]?.put('k', '3')).toBe('ok')
     expect(leaver.join()).toBeUndefined()

@@ -5,6 +5,7 @@ import { HarmonyError } from '../../../src/base/errors.ts'
 import { randomBytes } from '../../../src/base/random.ts'
 import { decodeLink } from '../../../src/core-ports/link.ts'
 import { resultOrCode } from '../../support/outcomes.ts'
+import { advanceUntil } from '../../support/virtual-time.ts'
 import { via, witnessWorld } from '../witnesses/witness-world.ts'
 
 const merging = { onConflict: 'merge' } as const
@@ -23,10 +24,7 @@ async function household(seed: string, witness = true) {
     peer.crash('kept')
     await peer.open()
   }
-  const wait = async (holds: () => boolean) => {
-    for (const endMs = cluster.nowMs + 30_000; !holds(); await cluster.advance(5))
-      if (cluster.nowMs > endMs) expect.fail(`${holds} does not come to hold`)
-  }
+  const wait = (holds: () => boolean) => advanceUntil(cluster, holds, 30_000, 5)
   const draft = (key: string) =>
     run((phone.db.mutate as Record<string, (key: string) => { kept: never }>).put!(key).kept)
   return { ...w, phone, keysOf, reopen, wait, draft }

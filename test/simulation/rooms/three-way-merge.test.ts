@@ -9,6 +9,7 @@ import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { collection, type Database } from '../../../src/index.ts'
 import type { Device } from '../../../src/sync/client/guest-core.ts'
 import { loadOwnMerge, Replica } from '../../../src/sync/replica/replica.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 import { ofTab } from '../members/member-run.ts'
 import { via } from '../witnesses/witness-world.ts'
@@ -50,7 +51,7 @@ class Room {
   }
 
   pause(ms: number): Promise<void> {
-    return new Promise(resolve => void this.cluster.world.after(ms, 'pause', resolve))
+    return sleepIn(this.cluster, ms)
   }
 
   private boot(peer: SimulatedPeer<App>) {

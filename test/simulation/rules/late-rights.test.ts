@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import { simulate } from '../../../platform/simulation/cluster.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const collections = {
@@ -23,7 +24,7 @@ async function start() {
     collections,
     async read(_, read) {
       if (!(await read.get('revoked'))) return [['note'], { sales: true }]
-      await new Promise<void>(resolve => cluster.world.after(500, 'rule', resolve))
+      await sleepIn(cluster, 500)
       return []
     },
     calls: { sell: (tx, amount: number) => tx.collections.sales.put({ id: amount, amount }).then(() => {}) },

@@ -6,6 +6,7 @@ import { collection } from '../../../src/collections/define.ts'
 import type { ActionContext, ScheduleOptions, TimerFailure, Transaction } from '../../../src/index.ts'
 import { openTimers } from '../../../src/timers/open-timers.ts'
 import { bundle, expectToApply, removeBundles } from '../../support/mutated-bundle.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import type { NamedMutation } from '../raft/mutations.ts'
 import { MixedRoom, releasedBuild, thisBuild } from '../releases/mixed-builds.ts'
 import { fewerSeeds, firstBroken } from '../seeds.ts'
@@ -31,7 +32,7 @@ async function roomOf(count: number, optionsOf: (at: number) => PeerOptions = ()
     cluster.run(first.db.transaction(tx => tx.schedule(name, args, options)))
   const list = (peer = first) => cluster.run(peer.db.timers.list())
   const get = (key: string, peer = first) => cluster.run(peer.db.get([key]))
-  const sleep = (ms: number) => new Promise<void>(resolve => void cluster.world.after(ms, 'an action ends', resolve))
+  const sleep = (ms: number) => sleepIn(cluster, ms)
   return { cluster, peers, first, failures, schedule, list, get, sleep }
 }
 

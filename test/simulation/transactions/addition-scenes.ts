@@ -8,6 +8,7 @@ import type { Database, HarmonyError, KeySpace, Transaction } from '../../../src
 import type { WriteRule } from '../../../src/sync/rules/rules.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
 import { codeOf } from '../../support/outcomes.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
@@ -73,7 +74,7 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     // The log of the leader is never without an addition that is not applied.
     const writes = await writesOf(async () => {
       for (let i = 0; i < 100; i++) {
-        await new Promise<void>(resolve => cluster.world.after(5, 'the next call', resolve))
+        await sleepIn(cluster, 5)
         calls.push(db.add('n', 1))
       }
       await Promise.all(calls)
@@ -178,7 +179,7 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
       const holder = await leader.db.begin()
       const found = await holder.get<number>('n', { forUpdate: true })
       const waiting = db.transaction(tx => tx.add('n', 1), { locking: 'pessimistic', retries: 0 })
-      await new Promise<void>(resolve => cluster.world.after(500, 'a pause', resolve))
+      await sleepIn(cluster, 500)
       holder.put('n', found! * 10)
       await Promise.all([holder.commit(), waiting])
       expect(await db.get('n')).toBe(51)

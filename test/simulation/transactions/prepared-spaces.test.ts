@@ -6,15 +6,9 @@ import { expect, test } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { type SimulatedPeer, simulate } from '../../../platform/simulation/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
-import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import { harmonyCodeOf } from '../../support/errors.ts'
 import { fewerSeeds } from '../seeds.ts'
-
-const codeOf = (work: Promise<unknown>): Promise<string> =>
-  work.then(
-    () => 'done',
-    error => (isHarmonyError(error) ? error.code : String(error)),
-  )
 
 /** Moves one from a to b, both in spaces of their own, and notes that in the database. */
 async function prepareMove(db: Database, id: string, holdMs: number): Promise<void> {
@@ -45,15 +39,15 @@ test('when a peer dies, all parts of a prepared transaction are decided alike', 
       let prepared = ''
       for (let tries = 0; prepared !== 'done' && tries < 20; tries++) {
         if (tries > 0) await cluster.advance(500)
-        prepared = await cluster.run(codeOf(prepareMove(first.db, id, 600_000)), 60_000)
+        prepared = await cluster.run(harmonyCodeOf(prepareMove(first.db, id, 600_000)), 60_000)
       }
       expect(prepared).toBe('done')
       // Readers do not wait for the decision.
       expect(await cluster.run(second.db.space('b').get('n'))).toBe(moved === 0 ? undefined : moved)
-      expect(await codeOf(cluster.run(second.db.space('a').put('n', 0), 60_000))).toBe('CONFLICT')
+      expect(await harmonyCodeOf(cluster.run(second.db.space('a').put('n', 0), 60_000))).toBe('CONFLICT')
       // The first decision, by a peer that may die while it is made.
       const wants = step % 2 === 0 ? 'commit' : 'rollback'
-      const deciding = codeOf(first.db.prepared[wants](id))
+      const deciding = harmonyCodeOf(first.db.prepared[wants](id))
       await cluster.advance(random.below(40))
       const dies = random.below(3) > 0
       if (dies) {
@@ -62,7 +56,7 @@ test('when a peer dies, all parts of a prepared transaction are decided alike', 
       } else await cluster.run(deciding, 60_000)
       // The second one tells what has become of it, and decides if nothing has.
       const then = random.below(2) === 0 ? 'commit' : 'rollback'
-      const result = await cluster.run(codeOf(second.db.prepared[then](id)), 60_000)
+      const result = await cluster.run(harmonyCodeOf(second.db.prepared[then](id)), 60_000)
       expect(['done', 'CONFLICT']).toContain(result)
       const isCommitted = (then === 'commit') === (result === 'done')
       seen.add(`${wants} ${dies} ${isCommitted}`)
@@ -88,10 +82,10 @@ test('after its time is over, no space keeps a part', async () => {
   await cluster.run(prepareMove(peers[0].db, 'late', 3000))
   peers[0].crash()
   await cluster.advance(2000)
-  expect(await codeOf(cluster.run(peers[1].db.space('a').put('n', 0)))).toBe('CONFLICT')
+  expect(await harmonyCodeOf(cluster.run(peers[1].db.space('a').put('n', 0)))).toBe('CONFLICT')
   await cluster.advance(5000)
   for (const name of ['a', 'b']) await cluster.run(peers[1].db.space(name).put('n', 0))
-  expect(await codeOf(cluster.run(peers[2].db.prepared.commit('late')))).toBe('CONFLICT')
+  expect(await harmonyCodeOf(cluster.run(peers[2].db.prepared.commit('late')))).toBe('CONFLICT')
   expect(await cluster.run(peers[1].db.get(['moved', 'late']))).toBeUndefined()
 })
 
@@ -131,7 +125,7 @@ test('a moment of several spaces has all parts of a transaction or none', async 
   const move = async () => {
     for (let n = 0; n < 25; n++) {
       // Parts of the last move may still be locked.
-      while ((await codeOf(prepareMove(peers[0].db, `${n}`, 60_000))) === 'CONFLICT');
+      while ((await harmonyCodeOf(prepareMove(peers[0].db, `${n}`, 60_000))) === 'CONFLICT');
       await peers[0].db.prepared.commit(`${n}`, { timeoutMs: 20_000 })
     }
     isDone = true
@@ -159,7 +153,7 @@ test('a commit that reaches the home late is made again', async () => {
   for (let ms = 4; ms <= 24; ms += 2) {
     const id = `move after ${ms}`
     await cluster.run(prepareMove(second.db, id, 600_000), 60_000)
-    const deciding = codeOf(second.db.prepared.commit(id, { timeoutMs: 20_000 }))
+    const deciding = harmonyCodeOf(second.db.prepared.commit(id, { timeoutMs: 20_000 }))
     await cluster.advance(ms)
     // The other spaces have asked the home for the decision before it hears of the commit.
     cluster.isolate(second.name)

@@ -9,6 +9,7 @@ import { type SimulatedCluster, type SimulatedPeer, simulate } from '../../../pl
 import type { Database, DatabaseEvent, PrepareOptions, WatchBatch } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { type SeededRandom, seededRandom } from '../../../src/base/random.ts'
+import { harmonyCodeOf } from '../../support/errors.ts'
 import { fewerSeeds } from '../seeds.ts'
 
 type Three = [SimulatedPeer, SimulatedPeer, SimulatedPeer]
@@ -38,15 +39,6 @@ async function take(db: Database, by: string, options: PrepareOptions = {}): Pro
   tx.put('seat', by)
   return (await tx.prepare(options)).id
 }
-
-const codeOf = (work: Promise<unknown>): Promise<string> =>
-  work.then(
-    () => 'done',
-    error => {
-      if (isHarmonyError(error)) return error.code
-      throw error
-    },
-  )
 
 const heldUp = { code: 'CONFLICT', retryable: true } as const
 
@@ -213,13 +205,13 @@ test('a commit races the expiry: one of them wins on all peers', async () => {
       leaderOf(peers)
         ?.db.cluster.transferLeadership()
         .catch(() => {})
-    const end = await cluster.run(codeOf(other.db.prepared.commit(id)))
+    const end = await cluster.run(harmonyCodeOf(other.db.prepared.commit(id)))
     expect(['done', 'CONFLICT']).toContain(end)
     ends[end] = (ends[end] ?? 0) + 1
     await cluster.advance(3000)
     for (const { db } of peers) {
       expect(await cluster.run(db.get('seat')), `seed ${seed}`).toBe(end === 'done' ? 'ada' : 'free')
-      expect(await cluster.run(codeOf(db.prepared.commit(id))), `seed ${seed}`).toBe(end)
+      expect(await cluster.run(harmonyCodeOf(db.prepared.commit(id))), `seed ${seed}`).toBe(end)
       expect(db.status().prepared.transactions).toBe(0)
     }
   }
@@ -460,7 +452,7 @@ async function twoBanks(seed: number): Promise<{ died: number; moved: number }> 
     ] as const) {
       for (const { id } of await cluster.run(abroad.any().prepared.list())) {
         left++
-        if (id.startsWith(letter)) await cluster.run(codeOf(settle(home, abroad, id)))
+        if (id.startsWith(letter)) await cluster.run(harmonyCodeOf(settle(home, abroad, id)))
       }
     }
     if (left === 0) break

@@ -8,18 +8,12 @@ import { term } from '../../../src/base/ids.ts'
 import { randomBytes, seededRandom } from '../../../src/base/random.ts'
 import { decodeLink } from '../../../src/core-ports/link.ts'
 import { type Answer, type Request, requestCodec } from '../../../src/witness/wire.ts'
+import { codeOf } from '../../support/outcomes.ts'
 import { bareClient, changeAnswers, helloTo, pointOf, rowsOf, type World } from './witness-wire.ts'
 import { via, witnessWorld } from './witness-world.ts'
 
 const local = { consistency: 'local' } as const
 const steps = [0, 1, 2, 3]
-const codeOf = (w: World, work: Promise<unknown>) =>
-  w.run(
-    work.then(
-      () => 'done',
-      error => error.code as string,
-    ),
-  )
 
 /** Leaves a snapshot of several chunks on the witness, and entries behind it. */
 async function write(w: World, { db, name }: SimulatedPeer): Promise<void> {
@@ -159,7 +153,7 @@ async function outlast(seed: string, change: (answer: Answer) => readonly Answer
   const w = await household(seed)
   const requests = changeAnswers(w.witness, answer => (requests.length > 500 ? [] : change(answer)))
   await w.phone.open()
-  const code = await codeOf(w, w.phone.db.put('phone', 1))
+  const code = await w.run(codeOf(w.phone.db.put('phone', 1)))
   expect(['done', 'NO_QUORUM', 'TIMEOUT', 'COMMIT_UNKNOWN', 'QUOTA']).toContain(code)
   await w.cluster.advance(20_000)
   expect(requests.length).toBeLessThan(500)

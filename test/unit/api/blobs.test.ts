@@ -10,6 +10,7 @@ import { valueBytesMax } from '../../../src/core-ports/limits.ts'
 import { collection, parseValue, type Transaction, valueToText } from '../../../src/index.ts'
 import { slowFile } from '../../conformance/ways/blobs.ts'
 import { smallCacheBytes } from '../../support/lone-core.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 import { sleep } from '../../support/waiting.ts'
 
 const photos = collection({
@@ -157,7 +158,7 @@ test('close stores the drafts whose Blobs are being read, in order, and jobs and
   // Without `offline`, close leaves the drafts in the outbox.
   const waiting = { collections: app.collections, mutators: {} }
   const [laptop, phone] = [cluster.peer('laptop', app), cluster.peer('phone', { ...waiting, jobs })]
-  const late = (text: string) => slowFile(text, () => new Promise<void>(done => cluster.world.after(50, 'read', done)))
+  const late = (text: string) => slowFile(text, () => sleepIn(cluster, 50))
   const { draft } = await phone.open()
   draft.photos.put({ id: 'a', file: late('photo') })
   draft.photos.update('a', { all: new Map() })

@@ -1,22 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import type { Key, Range } from '../../../src/api/types.ts'
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { decodeKey, encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { encodeRange, isEmptyRange } from '../../../src/core-ports/encoding/range.ts'
 import { keyBytesMax } from '../../../src/core-ports/limits.ts'
+import { thrownBy } from '../../support/errors.ts'
 
 const hex = (key: Key) => hexEncode(encodeKey(key))
-
-function failure(run: () => unknown): { code: string; message: string } {
-  try {
-    run()
-  } catch (error) {
-    if (error instanceof HarmonyError) return { code: error.code, message: error.message }
-    throw error
-  }
-  throw new Error('nothing was thrown')
-}
 
 describe('the key format stays as it is', () => {
   test.each<[Key, string]>([
@@ -112,13 +102,13 @@ describe('pitfall 42: keys of wrong types are INVALID_KEY and named', () => {
     ['other typed array', new Uint16Array(2), 'key is an object'],
     ['array buffer', new ArrayBuffer(2), 'key is an object'],
   ])('%s', (_, key, message) => {
-    const error = failure(() => encodeKey(key as Key))
+    const error = thrownBy(() => encodeKey(key as Key))
     expect(error.code).toBe('INVALID_KEY')
     expect(error.message).toContain(message)
   })
 
   test('a name for the key can be given', () => {
-    expect(failure(() => encodeKey([null] as unknown as Key, 'ops[3].key')).message).toContain('ops[3].key[0] is null')
+    expect(thrownBy(() => encodeKey([null] as unknown as Key, 'ops[3].key')).message).toContain('ops[3].key[0] is null')
   })
 })
 
@@ -138,7 +128,7 @@ describe('pitfall 42: long keys are TOO_LARGE', () => {
     ['a huge negative bigint', -(1n << 10_000_000n)],
     ['a bigint that just does not fit', 1n << BigInt((keyBytesMax - 4) * 8)],
   ])('%s', (_, key) => {
-    expect(failure(() => encodeKey(key)).code).toBe('TOO_LARGE')
+    expect(thrownBy(() => encodeKey(key)).code).toBe('TOO_LARGE')
   })
 })
 
@@ -180,7 +170,7 @@ describe('ranges', () => {
     ['a NaN bound', { start: [1, Number.NaN] }, 'range.start[1] is NaN'],
     ['a null bound', { end: null }, 'range.end is null'],
   ])('%s is INVALID_KEY', (_, value, message) => {
-    const error = failure(() => range(value))
+    const error = thrownBy(() => range(value))
     expect(error.code).toBe('INVALID_KEY')
     expect(error.message).toContain(message)
   })

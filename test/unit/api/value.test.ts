@@ -1,11 +1,11 @@
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { HarmonyError } from '../../../src/base/errors.ts'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import { decodeValue } from '../../../src/core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { valueDepthMax } from '../../../src/core-ports/encoding/value-format.ts'
 import { valueBytesMax } from '../../../src/core-ports/limits.ts'
+import { thrownBy } from '../../support/errors.ts'
 
 function trip(value: unknown): unknown {
   const result = decodeValue(encodeValue(value))
@@ -13,15 +13,7 @@ function trip(value: unknown): unknown {
   return result.value
 }
 
-function failure(value: unknown): { code: string; message: string } {
-  try {
-    encodeValue(value)
-  } catch (error) {
-    if (error instanceof HarmonyError) return { code: error.code, message: error.message }
-    throw error
-  }
-  throw new Error('it was stored')
-}
+const failure = (value: unknown) => thrownBy(() => encodeValue(value))
 
 const decodeHex = (hex: string) => decodeValue(hexDecode(hex)!)
 

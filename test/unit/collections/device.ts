@@ -10,6 +10,7 @@ import { EntryReader } from '../../../src/core-ports/entries.ts'
 import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
+import { sleepIn } from '../../support/virtual-time.ts'
 
 async function device() {
   const cluster = simulate('device')
@@ -35,7 +36,7 @@ async function device() {
   }
   const putRow = (key: Uint8Array, value: Uint8Array) =>
     core.write({ ops: [{ type: 'put', key, value }], checks: [], idempotencyKey: undefined, timeoutMs: 1000 })
-  const pause = (ms = 1000) => new Promise<void>(resolve => cluster.world.after(ms, 'pause', resolve))
+  const pause = (ms = 1000) => sleepIn(cluster, ms)
   return { cluster, core, events, open, catalog, stored, rowsIn, putRow, pause }
 }
 

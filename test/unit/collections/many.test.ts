@@ -14,6 +14,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { sleep } from '../../support/waiting.ts'
 
 const schema = z.object({
   id: z.number(),
@@ -209,7 +210,7 @@ describe('K9 calls with an idempotency key', () => {
       return new WeakRef(marker)
     }
     const marker = await write()
-    await new Promise(resolve => setTimeout(resolve))
+    await sleep(0)
     collect()
     expect(marker.deref()).toBeUndefined()
     expect(await people.count()).toBe(2)

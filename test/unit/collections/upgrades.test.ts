@@ -16,6 +16,7 @@ import { readDefaults } from '../../../src/core-ports/options.ts'
 import type { Core, CoreOp, CoreScan } from '../../../src/core-ports/ports.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { codeOf } from '../../support/outcomes.ts'
 
 let core: LocalCore
 let events: DatabaseEvent[]
@@ -46,11 +47,6 @@ async function stored(): Promise<StoredCollection> {
 }
 
 const write = (ops: readonly CoreOp[]) => core.write({ ops, checks: [], idempotencyKey: undefined, timeoutMs: 3000 })
-const codeOf = (work: Promise<unknown>): Promise<unknown> =>
-  work.then(
-    () => 'stored',
-    ({ code }) => code,
-  )
 
 describe('K11: empty arrays in a compound index', () => {
   const schema = z.object({ id: z.number(), team: z.string(), skills: z.array(z.string()) })
@@ -131,7 +127,7 @@ describe('K13: unique values during a migration', () => {
     expect(await codeOf(db.transaction(tx => tx.collections.users.put({ id: 5, mail: 'bob' })))).toBe('UNIQUE')
     expect(await codeOf(users.update(0, { mail: 'bob' }))).toBe('UNIQUE')
     await users.update(1, { mail: 'robert' })
-    expect(await codeOf(users.insert({ id: 5, mail: 'bob' }))).toBe('stored')
+    expect(await codeOf(users.insert({ id: 5, mail: 'bob' }))).toBe('done')
     expect(await codeOf(users.insert({ id: 6, mail: 'robert' }))).toBe('UNIQUE')
   })
 

@@ -7,6 +7,8 @@ import type { Core, CoreWrite } from '../../../src/core-ports/ports.ts'
 import { pageEntries } from '../../../src/database/scan.ts'
 import type { LocalCore } from '../../../src/peer-core/local-core.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { codeOf } from '../../support/outcomes.ts'
+import { sleep } from '../../support/waiting.ts'
 
 async function withCore(run: (db: Database, core: LocalCore) => Promise<void>): Promise<void> {
   const core = await openLoneCore()
@@ -16,12 +18,6 @@ async function withCore(run: (db: Database, core: LocalCore) => Promise<void>): 
 }
 
 const held = (core: LocalCore): number => core.statusSnapshot().status.snapshots.held
-
-const codeOf = (work: Promise<unknown>): Promise<unknown> =>
-  work.then(
-    () => 'fulfilled',
-    error => error.code,
-  )
 
 /** As behind a port, or where a page has to be read: what it is asked there waits for `go`. */
 function slowly(
@@ -70,7 +66,7 @@ describe('the state of a transaction', () => {
             for (let turn = 0; turn < turns; turn++) await undefined
             tx.put('c', turns)
             await codeOf(tx[end]())
-            await new Promise(resolve => setTimeout(resolve, 0))
+            await sleep(0)
             expect([turns, held(core)]).toEqual([turns, 0])
           }
         })
@@ -117,7 +113,7 @@ describe('the state of a transaction', () => {
       const { slow, go } = slowly(core, 'snapshot')
       const tx = await createDatabase(slow).begin()
       const first = tx.get('a')
-      await new Promise(resolve => setTimeout(resolve, 0))
+      await sleep(0)
       const other = await db.snapshot()
       go()
       expect(await first).toBe(1)
@@ -217,10 +213,10 @@ it('`abort` does not end a transaction that is being committed, and its caller l
       })
       heard.push([await codeOf(running), await db.get(turns)])
     }
-    expect(heard).toContainEqual(['fulfilled', 1])
+    expect(heard).toContainEqual(['done', 1])
     for (const one of heard)
       expect([
-        ['fulfilled', 1],
+        ['done', 1],
         ['ABORTED', undefined],
       ]).toContainEqual(one)
     const committed = 1 + heard.filter(one => (one as unknown[])[1] === 1).length
@@ -241,7 +237,7 @@ it('a lock that is requested in a second space does not outlive the transaction'
       const reading = codeOf(tx.in(space).get('b', { forUpdate: true }))
       for (let turn = 0; turn < turns; turn++) await undefined
       await tx.rollback()
-      expect(['fulfilled', 'VALIDATION']).toContain(await reading)
+      expect(['done', 'VALIDATION']).toContain(await reading)
       await expect.poll(() => [turns, db.status().locks.spans]).toEqual([turns, 0])
     }
   })
@@ -257,7 +253,7 @@ it('a transaction across spaces that was aborted before its commit began writes 
       tx.in(space).put(turns, 1)
       const committing = codeOf(tx.commit())
       for (let turn = 0; turn < turns; turn++) await undefined
-      let end = 'fulfilled'
+      let end = 'done'
       try {
         tx.abort('enough')
       } catch (error) {
@@ -266,7 +262,7 @@ it('a transaction across spaces that was aborted before its commit began writes 
       expect([turns, await committing, await space.get(turns)]).toEqual([turns, end, end === 'ABORTED' ? undefined : 1])
       ends.add(end)
     }
-    expect([...ends]).toEqual(['ABORTED', 'fulfilled'])
+    expect([...ends]).toEqual(['ABORTED', 'done'])
   })
 })
 
@@ -308,7 +304,7 @@ it('a signal that fires while a moment of several spaces is taken is heard, and 
     )
     expect(await codeOf(running)).toBe('ABORTED')
     go()
-    await new Promise(resolve => setTimeout(resolve, 50))
+    await sleep(50)
     expect([checks, held(core)]).toEqual([3, 0])
   })
 })
