@@ -11,6 +11,7 @@ import { memberWarnings } from '../../../src/sync/rules/member-warnings.ts'
 import { hasMembers } from '../../../src/sync/rules/rules.ts'
 import { identityOf } from '../../../src/sync/rules/strict/identity.ts'
 import { presentIn } from '../../../src/sync/rules/strict/present-claims.ts'
+import { codeOf } from '../../support/outcomes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { post, startHosted } from '../hosts/hosted-kit.ts'
 
@@ -95,17 +96,11 @@ describe('the start', () => {
 })
 
 describe('ENTRY3 a user without a token', () => {
-  const outcome = (attempt: Promise<unknown>) =>
-    attempt.then(
-      () => 'in',
-      error => error.code,
-    )
-
   test.each([
     [undefined, 'UNAUTHORIZED', [401, 401]],
     [false, 'UNAUTHORIZED', [401, 401]],
     [['me'], 'UNAUTHORIZED', [200, 401]],
-    [true, 'in', [200, 200]],
+    [true, 'done', [200, 200]],
   ])('with visitors: %j', async (visitors, expected, statuses) => {
     const rules = define({ ...base, claims, visitors, create: () => true })
     await using hosted = await startHosted(rules)
@@ -118,13 +113,13 @@ describe('ENTRY3 a user without a token', () => {
       () => host.rooms.create('c', { who: { id: 'visitor:anonymous' } }),
       () => testHost(rules, { creator: 'visitor:anonymous' }).then(one => one.close()),
     ]
-    for (const way of ways) expect(await outcome(way()), `${way}`).toBe(expected)
-    expect((await host.rooms.get('b')) !== undefined).toBe(expected === 'in')
+    for (const way of ways) expect(await codeOf(way()), `${way}`).toBe(expected)
+    expect((await host.rooms.get('b')) !== undefined).toBe(expected === 'done')
     const answers = [await post(`${url}/rooms/a/calls/me`), await post(`${url}/rooms/a/calls/ping`)]
     expect(answers.map(({ status }) => status)).toEqual(statuses)
     if (statuses[0] === 200) expect(answers[0]!.body).toEqual({})
     const { rule } = await testRules(rules, { who: 'visitor:a', write: { type: 'delete', key: 'a' } })
-    expect(rule).toBe(expected === 'in' ? undefined : 'visitors')
+    expect(rule).toBe(expected === 'done' ? undefined : 'visitors')
     expect(hosted.reports).toEqual([])
   })
 

@@ -19,7 +19,6 @@ import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { Profile } from '../../../tools/runs/lifetime/profile.ts'
 import { fixedKey } from '../../support/fixed-key.ts'
-import { codeOfDraft } from '../../support/outcomes.ts'
 import { GuestWorld } from '../guests/guest-world.ts'
 
 const uuid = z.string().default(() => crypto.randomUUID())
@@ -133,7 +132,7 @@ async function scene(kind: Kind) {
     async function send() {
       const drafts = db.drafts.current!
       release()
-      return Promise.all(drafts.map(codeOfDraft))
+      return Promise.all(drafts.map(codeOf))
     }
     return { db, items: items!, orders: orders!, send, outbox }
   }
@@ -142,6 +141,12 @@ async function scene(kind: Kind) {
   const line = { cut: () => world.leave(host), mend: () => world.serve(host, rules) }
   return { cluster, open, sleep, room, stored: room.collections.items, need, errors, line, disk: process.disk }
 }
+
+const codeOf = ({ committed }: Draft): Promise<string> =>
+  committed.then(
+    () => 'ok',
+    ({ cause }) => cause.code,
+  )
 
 const storiesOf = (kind: Kind) => (title: string, run: (given: Awaited<ReturnType<typeof scene>>) => Promise<void>) =>
   it(title, async () => {
@@ -233,7 +238,7 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
     first.db.draft.orders.delete(early!.id)
     await first.db.close()
     const { db, send } = await open()
-    const codes = [...(await send()), await codeOfDraft(db.draft.orders.delete(late!.id))]
+    const codes = [...(await send()), await codeOf(db.draft.orders.delete(late!.id))]
     expect([codes, await room.collections.orders.count(), errors]).toEqual(
       kind === 'peer'
         ? [['ok', 'ok', 'ok', 'ok'], 0, []]
@@ -295,7 +300,7 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       expect([await send(), items.current]).toMatchObject([['EXISTS', 'ABSENT'], [eggs]])
       await sleep()
       const again = [create(db), db.draft.items.update('a', milk)]
-      expect(await Promise.all(again.map(codeOfDraft))).toEqual(['EXISTS', 'ok'])
+      expect(await Promise.all(again.map(codeOf))).toEqual(['EXISTS', 'ok'])
     })
 
     story(`D24 the drafts on a withdrawn ${name} are refused`, async ({ open, sleep, stored }) => {
@@ -332,7 +337,7 @@ describe.each(['peer', 'member', 'guest'] as const)('a %s', kind => {
       await Promise.all([send(), withdrawn])
       const deleted = db.draft.items.delete(items.current![0]!.id)
       await stored.insert({ id: 'a', ...eggs })
-      expect([await codeOfDraft(deleted), await stored.count()]).toEqual(['ABSENT', 1])
+      expect([await codeOf(deleted), await stored.count()]).toEqual(['ABSENT', 1])
     })
 
     story(`D24 an update of a known document goes on after a refused ${name}`, async ({ open, stored, sleep }) => {
@@ -441,7 +446,7 @@ describe.each(['peer', 'member', 'guest'] as const)('the tabs of a %s', kind => 
       /** Returns the codes of the drafts, as the editor hears them. */
       async function send(first?: 'withdrawn') {
         await sleep()
-        const codes = Promise.all(editor.db.drafts.current!.map(codeOfDraft))
+        const codes = Promise.all(editor.db.drafts.current!.map(codeOf))
         if (by === 'a frozen author') for (const change of unheard) onChange(change)
         if (by === 'a later one') await author.db.close()
         const sender = by === 'a later one' ? await open() : by === 'the editor' ? editor : author
@@ -580,7 +585,7 @@ describe.each(['member', 'guest'] as const)('a %s that reuses an id', kind => {
         await updated.kept
         await stored.insert({ id: 'a', ...eggs })
         await line.mend()
-        expect(await Promise.all([created, updated].map(codeOfDraft))).toEqual(['EXISTS', 'ABSENT'])
+        expect(await Promise.all([created, updated].map(codeOf))).toEqual(['EXISTS', 'ABSENT'])
       })
 
   story('D24 knows a document from find after its live query has ended', async ({ open, sleep, stored }) => {
@@ -594,7 +599,7 @@ describe.each(['member', 'guest'] as const)('a %s that reuses an id', kind => {
     await send()
     await db.collections.items.find()
     const again = [creators.insert(db), db.draft.items.update('a', milk)]
-    expect(await Promise.all(again.map(codeOfDraft))).toEqual(['EXISTS', 'ok'])
+    expect(await Promise.all(again.map(codeOf))).toEqual(['EXISTS', 'ok'])
   })
 })
 
@@ -621,7 +626,7 @@ describe('a lost id that only one tab knows', () => {
     await (await open('ada', true, { tab: 1 })).send()
     const { refuse } = outbox
     outbox.refuse = () => Promise.reject(new HarmonyError('QUOTA', 'the disk is full'))
-    const code = codeOfDraft(db.draft.orders.delete(id))
+    const code = codeOf(db.draft.orders.delete(id))
     await sleep(30_000)
     outbox.refuse = refuse
     expect(await code).toBe('ABSENT')
@@ -722,7 +727,7 @@ describe('a late token', () => {
       line.cut()
       const late = sleep(8000).then(() => token)
       const { db, send } = await open(() => late)
-      const outcome = codeOfDraft(db.draft.items.insert({ id: 'new' })).catch(() => 'ok')
+      const outcome = codeOf(db.draft.items.insert({ id: 'new' })).catch(() => 'ok')
       send().catch(() => {})
       if (token !== jwt) await line.mend()
       await sleep(30_000)

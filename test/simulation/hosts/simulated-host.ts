@@ -239,3 +239,6 @@ function lineOf(event: AdoptionEvent): string {
 export function hosts(world: World, count: number, profile?: string, options?: HostOptions): Host[] {
   return Array.from({ length: count }, (_, n) => new Host(world, `h${n}`, profile, options).open())
 }
+
+export const codeOfJoin = ({ joinError }: Host) =>
+  typeof joinError === 'object' ? joinError.code : (joinError ?? 'ok')

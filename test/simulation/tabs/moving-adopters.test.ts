@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
-import { Host } from '../hosts/simulated-host.ts'
+import { codeOfJoin, Host } from '../hosts/simulated-host.ts'
 
 const discards = { onConflict: 'discard-local' } as const
 
@@ -27,7 +27,6 @@ function survivor(seed: number): { world: World; tab: Host } {
 }
 
 const voters = (host: Host): readonly PeerId[] => host.status.raft.configuration.voters
-const codeOf = ({ joinError }: Host) => (typeof joinError === 'object' ? joinError.code : (joinError ?? 'ok'))
 
 /** A peer outside the browser. */
 function other(world: World, name: string, room: string, value?: string): Host {
@@ -58,7 +57,7 @@ it('a tab that has left brings no data to another room', () => {
     world.run(laterMs)
     const founder = new Host(world, 'founder').open().startJoin({ room: 's' })
     expect(world.runUntil(() => [tab, founder].every(host => host.joinError !== 'pending'), 60_000)).toBe(true)
-    expect([codeOf(tab), codeOf(founder), founder.get('k')]).toEqual(['ROOM_CONFLICT', 'ok', undefined])
+    expect([codeOfJoin(tab), codeOfJoin(founder), founder.get('k')]).toEqual(['ROOM_CONFLICT', 'ok', undefined])
   }
 })
 
@@ -102,6 +101,6 @@ it('no room dissolves into a cluster of closed tabs that cannot go on', () => {
   tab.restart().startJoin({ room: 's' })
   expect(world.runUntil(() => tab.adoption.adopted.length === 1, 20_000)).toBe(true)
   expect(world.runUntil(() => tab.joinError !== 'pending', 60_000)).toBe(true)
-  expect(codeOf(tab)).toBe('ROOM_CONFLICT')
+  expect(codeOfJoin(tab)).toBe('ROOM_CONFLICT')
   expect(founder.put('k', 'new')).toBe('ok')
 })

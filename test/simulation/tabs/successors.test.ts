@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest'
 import { World } from '../../../platform/simulation/world.ts'
-import { Host, type HostOptions } from '../hosts/simulated-host.ts'
+import { codeOfJoin, Host, type HostOptions } from '../hosts/simulated-host.ts'
 import { options as small } from '../left-behind.ts'
 
 const tab = (world: World, name: string, options: HostOptions = {}): Host =>
@@ -235,8 +235,6 @@ it('a tab that may not create the room finds the data of one that was closed bef
 })
 
 describe('ADOPT11 a new tab beside a frozen one', () => {
-  const codeOf = ({ joinError }: Host) => (typeof joinError === 'object' ? joinError.code : (joinError ?? 'ok'))
-
   function beside(options?: HostOptions): { world: World; old: Host; next: Host } {
     const world = new World(11)
     const old = owner(world)
@@ -248,10 +246,10 @@ describe('ADOPT11 a new tab beside a frozen one', () => {
     const { world, old, next } = beside()
     next.startJoin()
     world.run(10_000)
-    expect([codeOf(next), next.told]).toEqual(['pending', ['error TIMEOUT']])
+    expect([codeOfJoin(next), next.told]).toEqual(['pending', ['error TIMEOUT']])
     old.process.thaw()
     expect(world.runUntil(() => next.joinError !== 'pending', 5000)).toBe(true)
-    expect([codeOf(next), next.get('k'), next.told.length, old.told]).toEqual(['ok', 'old', 1, []])
+    expect([codeOfJoin(next), next.get('k'), next.told.length, old.told]).toEqual(['ok', 'old', 1, []])
   })
 
   it('has its data once that one is closed, whoever else waits', () => {
@@ -260,10 +258,10 @@ describe('ADOPT11 a new tab beside a frozen one', () => {
       const third = tab(world, 'third', { adopts })
       for (const one of [next, third]) one.startJoin()
       world.run(22_000)
-      expect([next, third].map(codeOf)).toEqual(['pending', 'pending'])
+      expect([next, third].map(codeOfJoin)).toEqual(['pending', 'pending'])
       old.crash('kept')
       expect(world.runUntil(() => [next, third].every(one => one.joinError !== 'pending'), 5000)).toBe(true)
-      expect([next, third].map(codeOf)).toEqual(['ok', 'ok'])
+      expect([next, third].map(codeOfJoin)).toEqual(['ok', 'ok'])
       expect([next.get('k'), third.get('k')]).toEqual(adopts ? ['old', 'old'] : [undefined, undefined])
     }
   })
@@ -275,7 +273,7 @@ describe('ADOPT11 a new tab beside a frozen one', () => {
       world.run(40_000)
       old.crash('kept')
       expect(world.runUntil(() => next.joinError !== 'pending' && next.status.hasData, 20_000)).toBe(true)
-      expect([codeOf(next), next.get('k')]).toEqual(['ok', 'old'])
+      expect([codeOfJoin(next), next.get('k')]).toEqual(['ok', 'old'])
       expect(next.told.filter(event => event.startsWith('error'))).toEqual(['error TIMEOUT'])
     }
   })
@@ -285,10 +283,10 @@ describe('ADOPT11 a new tab beside a frozen one', () => {
       const { world, old, next } = beside()
       next.startJoin({ background })
       world.run(70_000)
-      expect([codeOf(next), next.told]).toEqual(['pending', ['error TIMEOUT']])
+      expect([codeOfJoin(next), next.told]).toEqual(['pending', ['error TIMEOUT']])
       old.process.thaw()
       expect(world.runUntil(() => next.joinError !== 'pending', 5000)).toBe(true)
-      expect([codeOf(next), next.get('k')]).toEqual(['ok', 'old'])
+      expect([codeOfJoin(next), next.get('k')]).toEqual(['ok', 'old'])
     }
     const { next } = beside()
     next.startJoin().leave()
