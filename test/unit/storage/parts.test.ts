@@ -299,6 +299,8 @@ class World {
   /** Rows that no group needs are gone. */
   checkSwept(): void {
     this.quiet()
+    // The sweeper may wait for a page.
+    for (let i = 0; i < 200_000 && (this.pages.isBusy || this.due.length > 0); i++) this.turn()
     const used = (group: number): boolean => this.groups.some(({ number }) => number === group)
     const left = this.wait<readonly unknown[]>(done => findLeftovers(this.engine, used, done))
     expect(left).toEqual([])
@@ -347,6 +349,7 @@ it('each group has its own state through updates, replacements, removals, checkp
       world.crash()
       world.checkSwept()
     }),
-    { numRuns: casesOf(12, 1000) },
+    // In the example, the sweeper still waits for a page when all else has ended.
+    { numRuns: casesOf(12, 1000) + 1, examples: [[{ seed: 1564416965, later: true, cachePages: 64, keySpace: 60 }]] },
   )
 })

@@ -54,6 +54,11 @@ export class TestPages implements PageFile {
     return this.stored.current.end
   }
 
+  /** A read or a sync waits for `settle`. */
+  get isBusy(): boolean {
+    return this.waiting.length > 0
+  }
+
   get powered(): boolean {
     return this.operations < this.powerUntil
   }
