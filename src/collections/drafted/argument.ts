@@ -39,7 +39,7 @@ import { assertFields } from '../write/upsert.ts'
 import { fillingsOf } from './fillings.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
 import { orInsertOf } from './or-insert.ts'
-import { outputOf } from './output.ts'
+import { outputOf, possiblyStored } from './output.ts'
 import { parsingOf } from './parsing.ts'
 import { previewedIn } from './previewed.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
@@ -64,10 +64,12 @@ export function draftedArgument(
       const document = edit.decide(undefined) as Fields
       if (write === 'insert') return { version, document }
       // The run of a put has only this output, so the call keeps the stored values (K23).
-      const stored = mayFallBack(definition.schema) ? seen(document[key]) : undefined
-      const kept =
-        stored && carriedOut(withForeignValues(definition, { stored, given: first as Fields, made: document }))
-      return replacingArgument(definition, kept === undefined || kept instanceof Promise ? document : kept, recent)
+      const keeping = (made: Fields, stored: Fields): Fields => {
+        const kept = carriedOut(withForeignValues(definition, { stored, given: first as Fields, made }))
+        return kept instanceof Promise ? made : kept
+      }
+      const documents = mayFallBack(definition.schema) ? possiblyStored(source => seen(document[key], source)) : []
+      return replacingArgument(definition, documents.reduce(keeping, document), recent)
     }
     edit.catch(() => {})
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)
@@ -84,7 +86,7 @@ export function draftedArgument(
   const taken = takenChange(definition, second)
   const given = withParsedKeys(definition, taken, () => seen(first))
   const agreed = new Map<string, unknown>()
-  const output = outputOf(definition, first, given, () => seen(first), agreed)
+  const output = outputOf(definition, first, given, source => seen(first, source), agreed)
   const change = { ...given, ...output }
   const previewed = previewedIn(
     change,

@@ -24,6 +24,12 @@ import { drawnIn, fallbacksAt, type Parser, parsersAt, withStripped } from '../s
 import { carriedOut } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
+type Seen = (source?: 'screen' | 'commit') => Fields | undefined
+
+/** The last document alone is not enough: it may have the change of a draft that is refused. */
+export const possiblyStored = (seen: Seen): Fields[] =>
+  [seen('commit'), seen('screen'), seen()].filter(one => one !== undefined)
+
 /**
  * Returns the fields whose output differs from their input.
  * @param seen The document as the page has it. It may be outdated, and few schemas need it.
@@ -33,7 +39,7 @@ export function outputOf(
   definition: Definition,
   id: unknown,
   change: Fields,
-  seen: () => Fields | undefined,
+  seen: Seen,
   agreed?: Map<string, unknown>,
 ): Fields {
   // Only the fields of the change are certain. The rest of the document is as the page saw it.
@@ -48,15 +54,19 @@ export function outputOf(
     if (isSame(outputs, inputs)) return inputs
     const fallbacks = carriedOut(fallbacksAt(definition, place, part, inputs, known, whole))
     if (fallbacks instanceof Promise) return inputs
-    const document = fallbacks.some(some => some.length > 0) ? seen() : undefined
-    const seenValue = valueAt(document, place)
-    const seenElements = new ValueSet(part === 'elements' && isArray(seenValue) ? seenValue : [])
-    return inputs.map((input, i) => {
-      // Without the document, any input that can be stored may be the stored value.
-      const mayBeStored = document === undefined ? encoded(input) !== undefined : seenElements.has(input)
-      const stored = mayBeStored ? input : part === 'value' ? seenValue : undefined
-      return withoutFallbacks({ stored, given: input, made: outputs[i], again: undefined }, fallbacks[i])
-    })
+    if (fallbacks.every(some => some.length === 0)) return outputs
+    const keeping = (made: readonly unknown[], document?: Fields): readonly unknown[] => {
+      const seenValue = valueAt(document, place)
+      const seenElements = new ValueSet(part === 'elements' && isArray(seenValue) ? seenValue : [])
+      return inputs.map((input, i) => {
+        // Without the document, any input that can be stored may be the stored value.
+        const mayBeStored = document === undefined ? encoded(input) !== undefined : seenElements.has(input)
+        const stored = mayBeStored ? input : part === 'value' ? seenValue : undefined
+        return withoutFallbacks({ stored, given: input, made: made[i], again: undefined }, fallbacks[i])
+      })
+    }
+    const documents = possiblyStored(seen)
+    return documents.length === 0 ? keeping(outputs) : documents.reduce(keeping, outputs)
   }
 
   const differing = new Set<string>()

@@ -311,11 +311,12 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
   const asAuthors = (values: readonly unknown[], outputs: readonly unknown[]) =>
     valueAt(update.withAuthors(documentWith(values, outputs), documentWith(values)), place) as unknown[]
   /** Whether a stored element has all that the caller has passed. */
-  const mayBeMeant = (operand: unknown, output: unknown): boolean => {
-    const given = filledIn(output, operand).reduce((one, [path]) => withValueAt(one, path, undefined), output)
-    return (
-      missed.length * before.length > comparisonsMax || before.some(one => agree(one, given) || agree(one, operand))
-    )
+  function* mayBeMeant(operand: unknown, output: unknown): Steps<boolean> {
+    if (missed.length * before.length > comparisonsMax) return true
+    const made = filledIn(output, operand).reduce((one, [path]) => withValueAt(one, path, undefined), output)
+    const [fired] = yield* fallbacksAt(definition, place, 'elements', [operand], update.known)
+    const forms = [operand, made, withoutFallbacks({ stored: operand, given: operand, made, again: undefined }, fired)]
+    return [...new Set(forms)].some(form => before.some(one => agree(one, form)))
   }
   // A fallback for a whole element has nothing of it, so no operand means that element.
   const fallbacks = yield* fallbacksAt(definition, place, 'elements', before, update.known)
@@ -341,7 +342,7 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
       removed.add(parsed)
       sought.add(whole)
       if (isStored) found.add(i)
-      else if (drawnIn(missed[i], output, second[i]).length > 0 && mayBeMeant(missed[i], output))
+      else if (drawnIn(missed[i], output, second[i]).length > 0 && (yield* mayBeMeant(missed[i], output)))
         doubts[i] ??= 'lacks a value that the schema generates; pass a stored element'
     }
     const matched = before.filter((_, i) => sought.has(elements[i]))

@@ -1,4 +1,5 @@
 /** K23: an update leaves the rest alone, also the values that its schema does not allow. */
+import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -186,6 +187,14 @@ describe.each(Object.entries({ direct, asDraft }))('K23 %s', (_, update) => {
     expect(await update(definitionOf(tasks.zod), task, change)).toEqual({ ...task, people: [bob] })
   })
 
+  it('refuses to remove an element without its generated id, if that has to be parsed too', async () => {
+    const person = z.object({ id: z.string().default(randomUUID), name: z.string().trim(), place: lenient })
+    const [definition, stored] = [rowOf(z.array(person)), row([{ id: 'p', name: 'ada', place: 'away' }])]
+    const remove = (place: string) => update(definition, stored, { field: arrayRemove({ name: 'ada ', place }) })
+    await expect(remove('away')).rejects.toThrow('lacks a value that the schema generates')
+    expect(await remove('gone')).toEqual(stored)
+  })
+
   it('normalizes only the elements that an operator names', async () => {
     const [definition, stored] = [rowOf(z.array(z.string().toLowerCase())), row(['A', 'B'])]
     expect(await update(definition, stored, { field: arrayUnion('C') })).toEqual(row(['A', 'B', 'c']))
@@ -222,7 +231,10 @@ describe('after a newer release has added an enum value', () => {
     const dir = mkdtempSync(join(tmpdir(), 'harmonydb-values-'))
     const events: string[] = []
     const open = (state: z.ZodType<string, string>, version: number) => {
-      const tasks = collection({ schema: z.object({ id: z.number(), title: z.string(), state }), key: 'id', version })
+      const schema = z
+        .object({ id: z.number(), title: z.string(), state })
+        .refine(task => task.state !== 'work' || task.title !== '', 'work needs a title')
+      const tasks = collection({ schema, key: 'id', version })
       const onEvent = ({ type }: { type: string }) => void events.push(type)
       return openDatabase({ name: 'board', storage: { dir }, collections: { tasks }, offline: true, onEvent })
     }
@@ -243,6 +255,23 @@ describe('after a newer release has added an enum value', () => {
     await db.draft.tasks.put({ ...shown, title: 'a' }).committed
     await db.draft.tasks.update(1, { ...shown, title: 'b' }).committed
     expect(await db.collections.tasks.get(1)).toEqual({ id: 1, title: 'b', state: 'away' })
+  })
+
+  it.each(['put', 'update'])('a drafted %s keeps it after a draft that has failed to replace it', async write => {
+    const { db } = await olderRelease(lenient as never, 1)
+    const { tasks } = db.draft
+    const saved = { ...(await db.collections.tasks.get(1))!, title: 'a' }
+    await expect(tasks.update(1, { state: 'work' }).committed).rejects.toThrow('needs a title')
+    await (write === 'put' ? tasks.put(saved) : tasks.update(1, saved)).committed
+    expect(await db.collections.tasks.get(1)).toEqual({ id: 1, title: 'a', state: 'away' })
+  })
+
+  it('a drafted update does not bring it back after a draft that has replaced it', async () => {
+    const { db } = await olderRelease(lenient as never, 1)
+    const shown = (await db.collections.tasks.get(1))!
+    await db.draft.tasks.update(1, { title: 'a', state: 'work' }).committed
+    await db.draft.tasks.update(1, shown).committed
+    expect(await db.collections.tasks.get(1)).toEqual({ ...shown, state: 'home' })
   })
 
   it('old code learns from a higher version that it is outdated', async () => {
