@@ -50,6 +50,7 @@ import type { Aborter } from '../../src/timers/action.ts'
 import { openTimers } from '../../src/timers/open-timers.ts'
 import type { NetworkOptions } from './conditions.ts'
 import type { DiskOptions } from './disk/disk.ts'
+import { importSource } from './import-source.ts'
 import type { LineOptions } from './network/line.ts'
 import type { SimulatedProcess } from './process.ts'
 import { World } from './world.ts'
@@ -193,7 +194,7 @@ export class SimulatedPeer<C extends CollectionDefinitions = NoNames, M = NoName
     core.rejoin()
     const { jobs, actions } = this.options
     const db = await assemble(core, {
-      layers: { collections: this.layer, live: createLivePage, random: platform.random },
+      layers: { collections: this.layer, live: createLivePage, random: platform.random, importSource },
       onEvent,
       openDrafts:
         mutators &&

@@ -366,7 +366,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   async import(file: ImportSource, options?: ImportOptions): Promise<void> {
     this.assertOpen()
     const { core, whole } = this
-    const { spool, transfers } = this.layers
+    const { spool, transfers, importSource } = this.layers
     const declared = this.layers.declared ?? this.layers.collections?.declared ?? []
     await importInto(
       transfers,
@@ -379,7 +379,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
         requireLevel: this.requireLevel,
         ended: () => this.ended(),
       },
-      file,
+      importSource?.(file) ?? file,
       options,
     )
   }

@@ -42,4 +42,6 @@ export interface LayersAbove<C = unknown> {
   readonly isPreview?: boolean
   /** Where an import keeps its file. Default: in memory. */
   readonly spool?: OpenSpool
+  /** What an import reads in place of its argument. Only simulations need that. */
+  readonly importSource?: ((file: unknown) => unknown) | undefined
 }

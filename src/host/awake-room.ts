@@ -136,6 +136,7 @@ export class HostedRoom implements AwakeRoom {
       transfers,
       warn: message => this.warn(message),
       random: host.platform.random,
+      importSource: host.platform.importSource,
       ...(host.platform.spool && { spool: host.platform.spool }),
     })
     local.onDamaged = error => {

@@ -48,6 +48,8 @@ export interface HostPlatform {
   readonly commitBudget?: CommitBudget | undefined
   /** Where an import keeps its file. Default: in memory. */
   readonly spool?: OpenSpool
+  /** As `LayersAbove.importSource`. */
+  readonly importSource?: (file: unknown) => unknown
   /** Starts the peer of a store, in no room. It closes the directory, also if it fails. */
   openCore(name: string, directory: Directory, options?: Partial<LocalCoreOptions>): Promise<LocalCore>
 }

@@ -3,6 +3,7 @@
  * holder stays while the tab has a snapshot open, because that would fail by design.
  */
 import { simulate } from '../../../platform/simulation/entry.ts'
+import { importSource } from '../../../platform/simulation/import-source.ts'
 import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
@@ -42,7 +43,11 @@ export async function underChangingHolders(historyBytes: number, { collections, 
       options.snapshot === undefined ? interrupted(own.getMany(keys, options)) : own.getMany(keys, options),
   }
   const appOn = (below: Core): App =>
-    createDatabase(below, undefined, { collections: collectionLayer(collections, undefined), live: createLivePage })
+    createDatabase(below, undefined, {
+      collections: collectionLayer(collections, undefined),
+      live: createLivePage,
+      importSource,
+    })
   const db = appOn(core)
   const takeSnapshot = db.snapshot.bind(db)
   db.snapshot = async options => {

@@ -38,6 +38,17 @@ test('a peer whose database the application has closed opens again', async () =>
   await peer.close()
 })
 
+test('a Blob is imported although its stream waits for the event loop, as in Node 24', async () => {
+  const cluster = simulate(1)
+  const db = await cluster.peer('ada').open()
+  const file = new Blob(['{"key":["seat"],"value":12}\n'])
+  file.stream = () => new ReadableStream({ pull: () => sleep(0) })
+  for (const target of [db, db.space('hall')]) {
+    await cluster.run(target.import(file, { replace: true }))
+    expect(await cluster.run(target.get(['seat']))).toBe(12)
+  }
+})
+
 test('work that waits for a real timer ends with an error that says so', async () => {
   const work = sleep(10)
   await expect(simulate(1).run(work, 1000)).rejects.toThrow(/after 0 ms of virtual time: .* real timer/)

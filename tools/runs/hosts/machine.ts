@@ -2,6 +2,7 @@
 import { turnsOf } from '../../../platform/simulation/clock.ts'
 import type { SimulatedCluster } from '../../../platform/simulation/cluster.ts'
 import type { SimulatedDisk } from '../../../platform/simulation/disk/disk.ts'
+import { importSource } from '../../../platform/simulation/import-source.ts'
 import type { SimulatedProcess } from '../../../platform/simulation/process.ts'
 import { isId128 } from '../../../src/base/ids.ts'
 import { HostCore, type HostCoreOptions } from '../../../src/host/host.ts'
@@ -159,6 +160,7 @@ export class HostMachine {
       clock,
       random,
       nextTurn: turnsOf(clock),
+      importSource,
       disk,
       openCore: (name, directory, options) =>
         openLocalCore({
