@@ -39,7 +39,7 @@ import { assertFields } from '../write/upsert.ts'
 import { fillingsOf } from './fillings.ts'
 import { defaultedIn, leftBy, namesOfDraft, type Variant } from './names.ts'
 import { orInsertOf } from './or-insert.ts'
-import { outputOf, possiblyStored } from './output.ts'
+import { keepingMost, outputOf } from './output.ts'
 import { parsingOf } from './parsing.ts'
 import { previewedIn } from './previewed.ts'
 import { documentName, type RecentDocuments } from './recent-documents.ts'
@@ -64,12 +64,12 @@ export function draftedArgument(
       const document = edit.decide(undefined) as Fields
       if (write === 'insert') return { version, document }
       // The run of a put has only this output, so the call keeps the stored values (K23).
-      const keeping = (made: Fields, stored: Fields): Fields => {
-        const kept = carriedOut(withForeignValues(definition, { stored, given: first as Fields, made }))
-        return kept instanceof Promise ? made : kept
+      const keeping = (stored: Fields): Fields => {
+        const output = carriedOut(withForeignValues(definition, { stored, given: first as Fields, made: document }))
+        return output instanceof Promise ? document : output
       }
-      const documents = mayFallBack(definition.schema) ? possiblyStored(source => seen(document[key], source)) : []
-      return replacingArgument(definition, documents.reduce(keeping, document), recent)
+      const kept = mayFallBack(definition.schema) && keepingMost(from => seen(document[key], from), document, keeping)
+      return replacingArgument(definition, kept || document, recent)
     }
     edit.catch(() => {})
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)

@@ -19,20 +19,30 @@ import { encoded, isSame, valueAt } from '../format/values.ts'
 import { withoutFallbacks } from '../revision/foreign-values.ts'
 import { withAll } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
+import { leavesOf } from '../schema/drawn-ids.ts'
 import { mapChange, merged, ValueSet } from '../schema/operators.ts'
 import { drawnIn, fallbacksAt, type Parser, parsersAt, withStripped } from '../schema/parts.ts'
 import { carriedOut } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
+/** The document as the page has it last, or as it was last shown or committed. */
 type Seen = (source?: 'screen' | 'commit') => Fields | undefined
 
-/** The last document alone is not enough: it may have the change of a draft that is refused. */
-export const possiblyStored = (seen: Seen): Fields[] =>
-  [seen('commit'), seen('screen'), seen()].filter(one => one !== undefined)
+/**
+ * Puts stored values back in place of their fallbacks. The page's last document may have the change
+ * of a draft that is refused, so this also tries earlier ones, and takes the one that keeps most.
+ * Undefined if the page has not seen the document.
+ */
+export function keepingMost<T>(seen: Seen, output: T, keeping: (stored: Fields) => T): T | undefined {
+  const all = [seen(), seen('screen'), seen('commit')].filter(one => one !== undefined)
+  const documents = all.filter((one, i) => !isSame(one, all[i - 1]))
+  const keptIn = (one: T) => leavesOf([[], one]).filter(({ path, value }) => !isSame(value, valueAt(output, path)))
+  return documents.map(keeping).sort((a, b) => keptIn(b).length - keptIn(a).length)[0]
+}
 
 /**
  * Returns the fields whose output differs from their input.
- * @param seen The document as the page has it. It may be outdated, and few schemas need it.
+ * @param seen It may be outdated, and few schemas need it.
  * @param agreed Gets the output of each value on which all variants agree, for `parsingOf`.
  */
 export function outputOf(
@@ -55,18 +65,17 @@ export function outputOf(
     const fallbacks = carriedOut(fallbacksAt(definition, place, part, inputs, known, whole))
     if (fallbacks instanceof Promise) return inputs
     if (fallbacks.every(some => some.length === 0)) return outputs
-    const keeping = (made: readonly unknown[], document?: Fields): readonly unknown[] => {
+    const keeping = (document?: Fields): readonly unknown[] => {
       const seenValue = valueAt(document, place)
       const seenElements = new ValueSet(part === 'elements' && isArray(seenValue) ? seenValue : [])
       return inputs.map((input, i) => {
         // Without the document, any input that can be stored may be the stored value.
         const mayBeStored = document === undefined ? encoded(input) !== undefined : seenElements.has(input)
         const stored = mayBeStored ? input : part === 'value' ? seenValue : undefined
-        return withoutFallbacks({ stored, given: input, made: made[i], again: undefined }, fallbacks[i])
+        return withoutFallbacks({ stored, given: input, made: outputs[i], again: undefined }, fallbacks[i])
       })
     }
-    const documents = possiblyStored(seen)
-    return documents.length === 0 ? keeping(outputs) : documents.reduce(keeping, outputs)
+    return keepingMost(seen, outputs, keeping) ?? keeping()
   }
 
   const differing = new Set<string>()

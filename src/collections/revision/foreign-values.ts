@@ -15,7 +15,7 @@ import { type Fallback, fallbacksIn } from '../schema/fallbacks.ts'
 import { placeOf } from '../schema/field-tree.ts'
 import { isPatch, refusal } from '../schema/operators.ts'
 import { probed, type Steps, validated } from '../schema/validation.ts'
-import { agree, originsOf, partnersOf } from './list-pairs.ts'
+import { agree, haveSameId, originsOf, partnersOf } from './list-pairs.ts'
 import type { Sides } from './unknown-fields.ts'
 
 /** Returns the schema's own output, with the unchanged stored values for their fallbacks. */
@@ -69,9 +69,12 @@ export function withoutFallbacks({ stored, given, made, again }: Sides, fallback
   }
   if (!isArray(given) || !isArray(made) || !isArray(stored)) return asWhole()
   // The schema may have sorted the list, or have dropped a fallback from it.
-  const origins = originsOf(made, withFallbacks(given, fallbacks) as unknown[]) ?? []
-  const found = origins.filter((from, i) =>
-    inner.get(from)?.every(({ path, output }) => agree(valueAt(made[i], path), output)),
+  const inputs = withFallbacks(given, fallbacks) as unknown[]
+  const origins = originsOf(made, inputs) ?? []
+  const found = origins.filter(
+    (from, i) =>
+      haveSameId(made[i], inputs[from]) !== false &&
+      inner.get(from)?.every(({ path, output }) => agree(valueAt(made[i], path), output)),
   )
   if (found.length < inner.size || (isSame(given, stored) && origins.some((from, i) => from !== i))) return asWhole()
   const partners = partnersOf(given, stored)

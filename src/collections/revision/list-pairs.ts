@@ -92,12 +92,18 @@ export function agree(a: unknown, b: unknown): boolean {
   )
 }
 
+/** Undefined unless both elements have an id. */
+export function haveSameId(a: unknown, b: unknown): boolean | undefined {
+  const id = idNames.find(name => fieldOf(a, name) !== undefined && fieldOf(b, name) !== undefined)
+  return id === undefined ? undefined : isSame(fieldOf(a, id), fieldOf(b, id))
+}
+
 /** A similarity score. 0: nothing says that the two are the same element. */
 function likenessOf(a: unknown, b: unknown): number {
   if (isArray(a) && isArray(b)) return 1 + a.filter((item, i) => agree(item, b[i])).length
   if (!isRecord(a) || !isRecord(b)) return 0
-  const id = idNames.find(name => fieldOf(a, name) !== undefined && fieldOf(b, name) !== undefined)
-  if (id !== undefined) return isSame(a[id], b[id]) ? Number.MAX_SAFE_INTEGER : 0
+  const isSameElement = haveSameId(a, b)
+  if (isSameElement !== undefined) return isSameElement ? Number.MAX_SAFE_INTEGER : 0
   const shared = Object.keys(a).filter(name => Object.hasOwn(b, name) && agree(a[name], b[name]))
   // An equal name says more than an equal count or flag.
   return shared.length + shared.filter(name => typeof a[name] === 'string').length

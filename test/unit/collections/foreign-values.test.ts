@@ -14,6 +14,7 @@ import { draftedArgument } from '../../../src/collections/drafted/argument.ts'
 import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
 import { stepOf } from '../../../src/collections/drafted/intended.ts'
 import { RecentDocuments } from '../../../src/collections/drafted/recent-documents.ts'
+import { encodeDocument } from '../../../src/collections/format/stored-document.ts'
 import { acceptedOutput } from '../../../src/collections/revision/revision.ts'
 import { type Definition, definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { carriedOut } from '../../../src/collections/schema/validation.ts'
@@ -182,6 +183,17 @@ describe.each(Object.entries({ direct, asDraft }))('K23 %s', (_, update) => {
     expect((field as []).toSorted()).toEqual(['away', 'home'])
   })
 
+  it('moves no value to another element of a list that the schema both sorts and trims', async () => {
+    const person = z.object({ id: z.number(), name: z.string().trim(), place: lenient })
+    const definition = rowOf(z.array(person).overwrite(list => list.toSorted((a, b) => a.name.localeCompare(b.name))))
+    const [first, second] = [
+      { id: 1, name: 'ada', place: 'away' },
+      { id: 2, name: 'bob', place: 'home' },
+    ]
+    const change = { field: [{ ...first, name: 'cy ' }, second] }
+    expect(await update(definition, row([first, second]), change)).toMatchObject(row([second, { id: 1, name: 'cy' }]))
+  })
+
   it('removes an object as the app has shown it, with a fallback inside', async () => {
     const change = { people: arrayRemove({ ...ada, place: 'home' }) }
     expect(await update(definitionOf(tasks.zod), task, change)).toEqual({ ...task, people: [bob] })
@@ -224,6 +236,21 @@ it('does not run the functions of a field again to find the fallback of another 
   const field = z.union([z.string().transform(check).pipe(z.string()), z.number()])
   await putOf(definitionOf(z.object({ id: z.string(), field, state: lenient })), { ...row('x'), state: 'away' })
   expect(check).toHaveBeenCalledOnce()
+})
+
+it.each([
+  ['a draft has replaced one', ['away', 'away'], ['work', 'away']],
+  ['another user has added one', ['away', 'work'], ['away', 'away']],
+])('a draft carries the stored values and the defaults of a list after %s', (_, commit, screen) => {
+  const definition = rowOf(z.array(z.object({ id: z.number(), place: lenient, done: z.boolean().default(false) })))
+  const listOf = (places: string[], rest = {}) => places.map((place, id) => ({ id, place, ...rest }))
+  const recent = new RecentDocuments()
+  recent.start({ mayWrite: () => true, mayCreate: () => false })
+  recent.remember('rows', 'a', () => encodeDocument(row(listOf(commit)), definition), 'commit')
+  recent.remember('rows', 'a', () => encodeDocument(row(listOf(screen)), definition), 'screen')
+  const [field, parsed] = [listOf(['away', 'away']), listOf(['away', 'away'], { done: false })]
+  expect(draftedArgument(definition, 'put', [row(field)], recent).document).toEqual(row(parsed))
+  expect(draftedArgument(definition, 'update', ['a', { field }], recent).change).toEqual({ field: parsed })
 })
 
 describe('after a newer release has added an enum value', () => {
