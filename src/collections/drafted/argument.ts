@@ -23,7 +23,7 @@ import type { DraftCall, DraftedArgument, PendingChanges } from '../../database/
 import { operandsOf, packOperators } from '../../database/drafted-operators.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { storedFields } from '../format/stored-document.ts'
-import { copyOf, encoded, fieldOf, type Path, withoutUndefined } from '../format/values.ts'
+import { copyOf, encoded, fieldOf, isSame, type Path, withoutUndefined } from '../format/values.ts'
 import { assertNoRow } from '../query/include.ts'
 import type { DeclaredNames } from '../revision/declared-names.ts'
 import { withForeignValues } from '../revision/foreign-values.ts'
@@ -63,13 +63,15 @@ export function draftedArgument(
     if (!(edit instanceof Promise)) {
       const document = edit.decide(undefined) as Fields
       if (write === 'insert') return { version, document }
+      if (!mayFallBack(definition.schema) || isSame(document, first))
+        return replacingArgument(definition, document, recent)
       // The run of a put has only this output, so the call keeps the stored values (K23).
       const keeping = (stored: Fields): Fields => {
         const output = carriedOut(withForeignValues(definition, { stored, given: first as Fields, made: document }))
         return output instanceof Promise ? document : output
       }
-      const kept = mayFallBack(definition.schema) && keepingMost(from => seen(document[key], from), document, keeping)
-      return replacingArgument(definition, kept || document, recent)
+      const kept = keepingMost(source => seen(document[key], source), document, keeping)
+      return replacingArgument(definition, kept ?? document, recent)
     }
     edit.catch(() => {})
     throw invalid(`db.draft.${name}.${write} returns at once, but this schema is asynchronous; write a mutator`)
