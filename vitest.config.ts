@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config'
+import { IsolatedLast } from './test/runner/isolation.mjs'
 
 // Select a project with `vitest run --project NAME`. Playwright runs the browser tests
 // (test/browser). Tests run in processes (`forks`), because node-datachannel does not work in
@@ -19,8 +20,8 @@ const lessInlining = '--max-inlined-bytecode-size-cumulative=100'
 
 /**
  * Test files share a process, which loads and optimises the modules only once. So a test must leave
- * nothing behind in them. A test that computes for ever keeps the timer of `hangMs` from running,
- * too.
+ * nothing behind in them, or be isolated (`isolation.mjs`). A test that computes for ever keeps the
+ * timer of `hangMs` from running, too.
  */
 const shared = {
   isolate: false,
@@ -49,6 +50,8 @@ const comparedLinesMax = 4000
 export default defineConfig({
   test: {
     pool: 'forks',
+    // With a sequencer, Vitest would ignore the flag that shuffles files.
+    sequence: process.argv.some(arg => arg.startsWith('--sequence.shuffle')) ? {} : { sequencer: IsolatedLast },
     // Each host of rules without `strict` prints this notice.
     onConsoleLog: text => !/^harmonydb host: these rules lack strict.*\n?$/.test(text),
     environment: process.env.NODE_V8_COVERAGE ? './test/runner/coverage-environment.mjs' : 'node',

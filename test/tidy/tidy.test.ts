@@ -3,6 +3,8 @@
  * fail proves nothing.
  */
 import { describe, expect, it } from 'vitest'
+import { isolatingComment } from '../runner/isolation.mjs'
+import { sharedFakes } from './fakes.ts'
 import {
   ambientEffects,
   ambiguousLabels,
@@ -571,6 +573,19 @@ const rules: readonly Rule[] = [
         breaks: ['docs/internals/a.md:2', 'docs/internals/a.md:3'],
       },
     ],
+  },
+  {
+    title: 'a test file that fakes timers or globals has its own process',
+    check: sharedFakes,
+    samples: ['vi.useFakeTimers()', `vi.stubGlobal('a', 1)`, `vi.spyOn(Date, 'now')`, 'Date.now = a'].map(text => ({
+      files: {
+        'test/unit/kit.ts': text,
+        'test/unit/a.test.ts': `import './kit.ts'`,
+        'test/unit/b.test.ts': `${isolatingComment('test/unit/b.test.ts')}\n${text}`,
+        'test/unit/copy.test.ts': `${isolatingComment('test/unit/b.test.ts')}\n${text}`,
+      },
+      breaks: ['test/unit/a.test.ts:1', 'test/unit/copy.test.ts:1'],
+    })),
   },
 ]
 

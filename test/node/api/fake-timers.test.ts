@@ -1,4 +1,5 @@
 /** Applications' tests use fake timers, installed after the import and often before `open`. */
+// @vitest-environment-options { "isolated": "api/fake-timers" }
 import { afterEach, expect, test, vi } from 'vitest'
 import { open } from '../../../platform/node/entry.ts'
 import { temporaryFolder } from '../cli-kit.ts'

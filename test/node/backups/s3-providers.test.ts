@@ -1,4 +1,5 @@
 /** What real providers ask of the S3 adapter: checksums, temporary credentials and host names. */
+// @vitest-environment-options { "isolated": "backups/s3-providers" }
 import dns from 'node:dns'
 import type { ServerResponse } from 'node:http'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 
 /** Browser globals that a server lacks or has in another form. Any access fails the test. */
+// @vitest-environment-options { "isolated": "backups/server-import" }
 const browserGlobals = [
   'window',
   'document',

@@ -1,4 +1,5 @@
 /** USER5 and USER6: arguments and results of calls, by `db.call`, `db.mutate` and HTTP. */
+// @vitest-environment-options { "isolated": "guests/call-results" }
 import { once } from 'node:events'
 import http from 'node:http'
 import { describe, expect, it, vi } from 'vitest'

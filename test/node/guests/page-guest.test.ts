@@ -1,4 +1,5 @@
 /** A guest in a page. The page's globals are stubs, the host is real. */
+// @vitest-environment-options { "isolated": "guests/page-guest" }
 import { afterEach, expect, it, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { open } from '../../../platform/browser/page/entry.ts'

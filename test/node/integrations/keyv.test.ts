@@ -2,6 +2,7 @@
  * The store for Keyv in `docs/reference/level.md` works under Keyv itself. Keyv's own test suite
  * would bring a native build of SQLite into every install.
  */
+// @vitest-environment-options { "isolated": "integrations/keyv" }
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import Keyv, { type KeyvStoreAdapter } from 'keyv'

@@ -1,4 +1,5 @@
 /** Blobs and Files as values: the BLOB rules, where one way in is enough. */
+// @vitest-environment-options { "isolated": "api/blobs" }
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { createWeakValues } from '../../../platform/memory/weak-values.ts'

@@ -1,4 +1,5 @@
 /** FAIR1 in each kind of budget, in virtual time. */
+// @vitest-environment-options { "isolated": "guests/fair-shares" }
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { Shares } from '../../../src/base/shares.ts'
 import { Admissions } from '../../../src/sync/server/fair/admissions.ts'
@@ -101,8 +102,7 @@ it('work that hangs takes half of the places, and refused work never runs', asyn
   const hang = () => new Promise<string>(resolve => ends.push(() => resolve('done')))
   const all = [...'wxyz'].map(room => semaphore.run(['A', 'a', room], hang).catch(error => error.message))
   expect(await semaphore.run([...'Abx'], async () => ends.length)).toBe(2)
-  // Not all timers: another file of this process may have left one that repeats.
-  await vi.advanceTimersByTimeAsync(8_000)
+  await vi.runAllTimersAsync()
   for (const end of ends) end()
   expect(await Promise.all(all)).toEqual(['done', 'done', 'busy', 'busy'])
   expect(await semaphore.run([...'Aax'], async () => ends.length, 100)).toBe(2)

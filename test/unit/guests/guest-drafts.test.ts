@@ -1,4 +1,5 @@
 /** Drafts that a host executes. */
+// @vitest-environment-options { "isolated": "guests/guest-drafts" }
 
 import { expect, it, vi } from 'vitest'
 import { openGuestDrafts } from '../../../platform/browser/page/guest-drafts.ts'

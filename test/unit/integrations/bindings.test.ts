@@ -2,6 +2,7 @@
  * The hooks for React and Vue, without a page. `test/browser/integrations/bindings.spec.ts` has the
  * rest.
  */
+// @vitest-environment-options { "isolated": "integrations/bindings" }
 import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'

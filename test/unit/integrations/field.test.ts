@@ -1,4 +1,5 @@
 /** `useField` through Vue, with a stand-in for the input. `test/engines` types into real ones. */
+// @vitest-environment-options { "isolated": "integrations/field" }
 import { createElement } from 'react'
 import { renderToString } from 'react-dom/server'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'

@@ -1,4 +1,5 @@
 /** `useDatabase` and `useObjectUrl`, through Vue. `test/apps` has them in React. */
+// @vitest-environment-options { "isolated": "integrations/opening-hook" }
 import { resolveObjectURL } from 'node:buffer'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { effectScope, nextTick, shallowRef } from 'vue'

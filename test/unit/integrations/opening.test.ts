@@ -1,4 +1,5 @@
 /** How a page tells an opening that is slow from one that has stalled. */
+// @vitest-environment-options { "isolated": "integrations/opening" }
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { Opening } from '../../../platform/browser/page/opening.ts'
 import { noteWork, Progress, waitingFor } from '../../../platform/browser/worker/progress.ts'

@@ -1,4 +1,5 @@
 /** Keys, handles and values that an app keeps in the reactive state of its library. */
+// @vitest-environment-options { "isolated": "integrations/reactive-bindings" }
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createRenderer, effectScope, h, KeepAlive, nextTick, reactive, ref, Suspense, shallowRef } from 'vue'
 import { z } from 'zod'

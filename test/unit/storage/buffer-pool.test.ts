@@ -2,6 +2,7 @@
  * Compares the buffer pool and its policies with a model: the content of pages and of checkpoints,
  * and the number of frames.
  */
+// @vitest-environment-options { "isolated": "storage/buffer-pool" }
 import fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
