@@ -21,6 +21,7 @@
  * A comment behind a `console.log(…)` is what it prints.
  */
 import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 
@@ -74,15 +75,24 @@ function withPagesJoined(blocks: readonly Example[]): Example[] {
   return [...blocks.filter(block => !all.includes(block)), ...joined('ts page', inNode), ...joined('tsx page', all)]
 }
 
-/** Of README.md and every page in docs/. */
-export function readExamples(...wanted: readonly string[]): Example[] {
-  const pages = readdirSync(`${root}docs`, { recursive: true, encoding: 'utf8' })
+/** The texts of README.md and of every page in docs/, by their paths. */
+export type Manual = Readonly<Record<string, string>>
+
+export function readManual(checkout = root): Manual {
+  const pages = readdirSync(join(checkout, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.md'))
     .map(name => `docs/${name.replaceAll('\\', '/')}`)
-  return ['README.md', ...pages.sort()]
-    .flatMap(page => examplesIn(page, readFileSync(`${root}${page}`, 'utf8')))
-    .filter(({ kind }) => wanted.includes(kind))
+  return Object.fromEntries(
+    ['README.md', ...pages.sort()].map(page => [page, readFileSync(join(checkout, page), 'utf8')]),
+  )
 }
+
+export const examplesOf = (manual: Manual, ...wanted: readonly string[]): Example[] =>
+  Object.entries(manual)
+    .flatMap(([page, text]) => examplesIn(page, text))
+    .filter(({ kind }) => wanted.includes(kind))
+
+export const readExamples = (...wanted: readonly string[]): Example[] => examplesOf(readManual(), ...wanted)
 
 /** The path that the comment in the first line of a file names. */
 export const pathOf = ({ text }: Example): string => /^(?:\/\/|<!--) (\S+)/.exec(text)![1]!

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { type Example, pathOf, readExamples, root } from './markdown.ts'
+import { type Example, examplesOf, type Manual, pathOf, root } from './markdown.ts'
 
 export function installNpx(project: string): void {
   mkdirSync(join(project, 'bin'))
@@ -27,10 +27,15 @@ export interface Served {
  * Writes the files of the block's page into `cwd`, and resolves once its last command serves.
  * @param project Has `node_modules`, and `npx` from `installNpx`.
  */
-export async function startServing({ place, text }: Example, project: string, cwd: string): Promise<Served> {
+export async function startServing(
+  manual: Manual,
+  { place, text }: Example,
+  project: string,
+  cwd: string,
+): Promise<Served> {
   if (cwd !== project) symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction')
   const page = place.replace(/\d+$/, '')
-  for (const file of readExamples('ts file').filter(one => one.place.startsWith(page))) {
+  for (const file of examplesOf(manual, 'ts file').filter(one => one.place.startsWith(page))) {
     const path = join(cwd, pathOf(file))
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, file.text)

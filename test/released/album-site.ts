@@ -9,10 +9,11 @@ import { type Album, album, albumRules, firstNotes, type Operators } from './alb
 import type { Build } from './app.ts'
 import { Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-site.ts'
 import type { HostBuild } from './builds.ts'
+import type { MarketBuild } from './market.ts'
 
-export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators' | 'passages'
+export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators' | 'passages' | 'steps'
 
-type AlbumBuild = Build & HostBuild & WitnessBuild & Operators
+type AlbumBuild = Build & HostBuild & WitnessBuild & Operators & MarketBuild
 
 export class AlbumSite extends Site {
   readonly build: AlbumBuild

@@ -33,6 +33,7 @@ export const storedPorts = {
   imports: 21_307,
   operators: 21_308,
   passages: 21_309,
+  steps: 21_310,
 }
 
 export interface Listener {

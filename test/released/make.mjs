@@ -22,6 +22,8 @@
  *   imports.br     its unfinished imports (`make-imports.ts`)
  *   operators.br   its waiting drafts with operators (`make-operators.ts`)
  *   passages.br    its drafts with authors, and its devices between two rooms (`make-passages.ts`)
+ *   steps.br       waiting upserts of `market.ts`, its declared steps and strict host (`make-steps.ts`)
+ *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers
  *   types.br       the types of the package
@@ -79,6 +81,8 @@ async function makeAll() {
     imports: async folder => writeAlbum('imports', (await import('./make-imports.ts')).makeImports, folder),
     operators: async folder => writeAlbum('operators', (await import('./make-operators.ts')).makeOperators, folder),
     passages: async folder => writeAlbum('passages', (await import('./make-passages.ts')).makePassages, folder),
+    steps: async folder => writeAlbum('steps', (await import('./make-steps.ts')).makeSteps, folder),
+    manual: writeManual,
     'indexeddb-tabs': writeTabs,
     package: writeCode,
   }
@@ -150,6 +154,11 @@ async function writeTabs(folder) {
       )
     }
   })
+}
+
+async function writeManual() {
+  const { readManual } = await import('../examples/markdown.ts')
+  writeFixture(join(target, 'manual'), readManual(packageFolder))
 }
 
 async function writeCode() {
