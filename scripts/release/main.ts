@@ -7,9 +7,11 @@ import { release } from './release.ts'
 const description = `Makes a release of a commit:
 
   1. builds the commit in a temporary folder, with its own dependencies
-  2. records its stores, types and code in test/released
-  3. dates its section of CHANGELOG.md, and opens the next one
-  4. sets the next version in the package, the examples and the manual
+  2. stops if it breaks a program, type or sample of an earlier release, or if
+     an entry under "Before you upgrade" has no program
+  3. records its stores, types, code and manual in test/released
+  4. dates its section of CHANGELOG.md, and opens the next one
+  5. sets the next version in the package, the examples and the manual
 
 For a patch of an earlier release, such as 1.2.1 while HEAD is 1.3.0, name the
 patch's branch. HEAD then gets its stores and its section, and keeps its version.

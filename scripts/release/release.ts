@@ -5,6 +5,7 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { needsPrograms, programsFolder, recordOf, recordPathOf, unprovenChanges } from './breaks.ts'
 import { datedChangelog, withPatchSection } from './changelog.ts'
 import { askGit, git } from './git.ts'
 import type { Recording } from './record.ts'
@@ -39,12 +40,13 @@ export async function release(options: ReleaseOptions): Promise<void> {
   const isBackport = patched !== undefined && isAbove(versionAt(root, head), version)
   const texts = isBackport ? backportEdits(options, released, patched) : mainLineEdits(options, released)
   texts.set(`test/released/types-${name}.ts`, typeChecksOf(name))
+  texts.set(recordPathOf(name), provenPrograms(root, hash))
 
   report(`releasing ${released.heading}`)
   const scratch = mkdtempSync(join(tmpdir(), 'harmonydb-release-'))
   try {
     const target = join(scratch, name)
-    await record({ root, hash, scratch, target, report })
+    await record({ root, hash, scratch, target, runsPrograms: needsPrograms(version), report })
     if (cleanHead(root) !== head) throw new Error('HEAD has moved during the recording; run the command again')
     writeAllOrNothing(root, texts, target, folder)
   } finally {
@@ -64,6 +66,18 @@ interface Released {
 const folderOf = (name: string): string => `test/released/${name}`
 const versionAt = (root: string, at: string): string => JSON.parse(git(root, 'show', `${at}:package.json`)).version
 const changelogAt = (root: string, at: string): string => git(root, 'show', `${at}:CHANGELOG.md`)
+
+/** Returns the record of the commit's programs. */
+function provenPrograms(root: string, hash: string): string {
+  const paths = git(root, 'ls-tree', '-rz', '--name-only', hash, 'CHANGELOG.md', 'test/released').split('\0')
+  const read = (path: string) => (paths.includes(path) ? git(root, 'show', `${hash}:${path}`) : undefined)
+  const problems = unprovenChanges(read).map(({ path, line, message }) => `${path}:${line}  ${message}`)
+  if (problems.length > 0) throw new Error(`this commit may break programs of a release:\n${problems.join('\n')}`)
+  return recordOf(
+    paths.filter(path => path.startsWith(`${programsFolder}/`)),
+    read,
+  )
+}
 
 /** HEAD has the released version, and goes on to the next one. */
 function mainLineEdits({ root, commit, next: given }: ReleaseOptions, released: Released): Map<string, string> {

@@ -65,7 +65,7 @@ const textExtensions = new Set([
   ...deployed,
 ])
 /** Copies of earlier releases: files that can be imported, but whose text follows no rule. */
-const released = /^test\/released\/\d[^/]*\//
+const released = /^test\/released\/\d[^/]*\/.*\.d\.ts$/
 const releasedText = '/** The declarations of an earlier release. */'
 const codeExtensions = new Set(['.ts', '.tsx', '.mjs', '.js'])
 

@@ -81,6 +81,18 @@ test('entries from after the released commit go to the next section', async () =
   )
 })
 
+test('it records the programs, and the next release refuses a changed one', async () => {
+  const path = 'test/released/programs/wait.test.ts'
+  commit({
+    'CHANGELOG.md': changelog(`### Before you upgrade\n\n- A wait: ${path}\n`),
+    [path]: `testProgram('7.8', 'waits', run)`,
+  })
+  await run()
+  expect(recordings).toMatchObject([{ runsPrograms: true }])
+  commit({ 'CHANGELOG.md': read('CHANGELOG.md').replace('(unreleased)\n', `$&\n${entries}`), [path]: '' })
+  await expect(run()).rejects.toThrow(`${path}:1  release 7.9 has recorded this program`)
+})
+
 const hole = '### Security\n\n- A hole is closed.\n'
 
 /** Commits a fix for 7.8 on the branch `fix`, and returns to the main line. */
@@ -133,6 +145,7 @@ test.each<[string, Partial<ReleaseOptions>, (() => unknown)?]>([
   ['must have the form 1.2.0', { next: '8' }],
   ['must be "## 7.9.0 (unreleased)"', {}, () => commit({ 'CHANGELOG.md': `# Changelog\n\n${older}` })],
   ['has nothing under', {}, () => commit({ 'CHANGELOG.md': changelog('') })],
+  ['names no program', {}, () => commit({ 'CHANGELOG.md': changelog('### Before you upgrade\n\n- A wait.\n') })],
 ])('it refuses before it records: %s', async (message, options, prepare) => {
   prepare?.()
   const before = changes()

@@ -5,12 +5,14 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import * as node from '../../../platform/node/entry.ts'
 import * as hosting from '../../../platform/node/hosting/entry.ts'
+import type { Manual } from '../../examples/markdown.ts'
 import { bundle } from '../../node/cli-kit.ts'
 import { Site } from '../board-site.ts'
 import { buildOf, type Entries, entriesOf, hostBuildOf } from '../builds.ts'
+import { readFixture } from '../fixture.ts'
 
 /** `harmonydb` and `harmonydb/host`. A program takes all that it calls from here. */
 export type Package = typeof node & typeof hosting
@@ -30,15 +32,43 @@ async function packageOf(build: string): Promise<Package> {
   return { ...(await buildOf(build)), ...(await hostBuildOf(build)) } as Package
 }
 
-export function testProgram(release: string, title: string, program: (setting: Setting) => Promise<void>): void {
-  for (const build of [release, thisBuild])
-    test(`${title}, on ${build}`, async () => {
-      const site = new Site(mkdtempSync(join(tmpdir(), 'harmonydb-program-')))
-      onTestFinished(async () => {
-        await site.close()
-        rmSync(site.folder, { recursive: true })
-      })
-      const entries = async () => (build === thisBuild ? bundle() : entriesOf(build))
-      await program({ harmony: await packageOf(build), site, entries })
-    })
+type Program<Result> = (setting: Setting) => Promise<Result>
+
+async function runOn<Result>(build: string, program: Program<Result>): Promise<Result> {
+  const site = new Site(mkdtempSync(join(tmpdir(), 'harmonydb-program-')))
+  onTestFinished(async () => {
+    await site.close()
+    rmSync(site.folder, { recursive: true })
+  })
+  const entries = async () => (build === thisBuild ? bundle() : entriesOf(build))
+  return program({ harmony: await packageOf(build), site, entries })
+}
+
+export function testProgram(release: string, title: string, program: Program<void>): void {
+  for (const build of [release, thisBuild]) test(`${title}, on ${build}`, () => runOn(build, program))
+}
+
+interface Correction<Result> {
+  /** A page in the manual of the release. */
+  readonly page: string
+  /** The words of that page which the wrong result contradicts. */
+  readonly promise: string
+  readonly wrong: Result
+  readonly right: Result
+}
+
+/** Correcting a wrong result is no break. The release's own manual must say that it was wrong. */
+export function testCorrection<Result>(
+  release: string,
+  title: string,
+  { page, promise, wrong, right }: Correction<Result>,
+  program: Program<Result>,
+): void {
+  test(`${title}: ${release} contradicts ${page}`, async () => {
+    const text = readFixture<Manual>(release, 'manual')[page]?.replace(/\s+/g, ' ')
+    expect(promise.trim() !== '' && text?.includes(promise), `${page} of ${release} says "${promise}"`).toBe(true)
+    expect(wrong).not.toEqual(right)
+    expect(await runOn(release, program)).toEqual(wrong)
+  })
+  test(`${title}, on ${thisBuild}`, async () => expect(await runOn(thisBuild, program)).toEqual(right))
 }

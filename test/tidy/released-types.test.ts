@@ -1,0 +1,81 @@
+/** From 0.7 on, the types of each release stay as they are. `type-changes.ts` says what may be added. */
+import ts from 'typescript'
+import { describe, expect, it } from 'vitest'
+import { releasesWith } from '../released/fixture.ts'
+import { unpackReleasedTypes } from '../runner/released-types.mjs'
+import { root } from './tree.ts'
+import { typeChanges } from './type-changes.ts'
+
+const entries = {
+  node: 'platform/node/entry.ts',
+  browser: 'platform/browser/page/entry.ts',
+  host: 'platform/node/hosting/entry.ts',
+  simulation: 'platform/simulation/entry.ts',
+  level: 'integrations/level/entry.ts',
+  devtools: 'integrations/devtools/entry.ts',
+  vite: 'integrations/vite/entry.ts',
+  react: 'integrations/bindings/react.ts',
+  vue: 'integrations/bindings/vue.ts',
+}
+
+const growing = ['ErrorCode', 'DatabaseEvent', 'TraceEvent']
+
+const host = { ...ts.sys, onUnRecoverableConfigFileDiagnostic() {} }
+const { options } = ts.getParsedCommandLineOfConfigFile(`${root}test/tsconfig.json`, {}, host)!
+
+it('the types of the releases are unchanged', () => {
+  unpackReleasedTypes()
+  const pairs = releasesWith('manual').flatMap(release =>
+    Object.entries(entries).map(([name, path]): [string, string] => [
+      `${root}test/released/${release}/${name}.d.ts`,
+      `${root}${path}`,
+    ]),
+  )
+  expect(pairs).not.toEqual([])
+  const changes = typeChanges(ts.createProgram(pairs.flat(), options), pairs, growing)
+  // One change shows in each export that leads to it. The shortest path is the nearest.
+  expect(changes.sort((a, b) => a.length - b.length).slice(0, 10)).toEqual([])
+})
+
+describe('a planted change', () => {
+  /** `«old»new»` marks it. */
+  const samples: [text: string, change?: string][] = [
+    [`type A = 'a' | 'b'«» | 'c'»`, 'A has gained "c"'],
+    [`type A = 'a' | 'b'« | 'c'»»`, 'A has lost or changed "c"'],
+    ['interface A { b(): Promise<{ c: 1«» | 2» }[]> }', 'A.b().c has gained 2'],
+    ['interface A { b(c: 1« | 2»»): void }', 'A.b(c) has lost or changed 2'],
+    ['interface A { on?(hear: (c: 1«» | 2») => void): void }', 'A.on(hear)(c) has gained 2'],
+    ['interface A { a: 1; «b?: 1»» }', 'A.b is gone'],
+    ['interface A { a: 1; «»b(): void» }', 'A.b is new, and not optional'],
+    ['interface A { b«?»»: 1 }', 'A.b has become required'],
+    ['interface A { «»readonly» b: 1 }', 'A.b has become readonly'],
+    ['interface A { b: «any»unknown» }', 'A.b was any, and is unknown'],
+    ['type A = «»readonly» [a: 1]', 'A was [a: 1], and is readonly [a: 1]'],
+    ['type A = Record<string, 1«» | 2»>', 'A[] has gained 2'],
+    ['type A<T> = { [K in keyof T]?: T[K] extends string ? T[K]«» | 1» : A<T[K]> }', 'A has gained 1'],
+    ['type A<T«» extends string»> = T[]', 'A<T> was unknown, and is string'],
+    ['declare function a<T>(b: T«», c: 1»): T', 'a takes another number of arguments'],
+    ['declare const «a»b»: 1', 'a is no longer exported'],
+    [`type ErrorCode = 'A' | 'B'« | 'C'»»`, 'ErrorCode has lost or changed "C"'],
+    [`type ErrorCode = 'A' | 'B'«» | 'C'»; export interface A { code?: ErrorCode }`],
+    [`type DatabaseEvent = { type: 1 } | { type: 2 }«» | { type: 3 }»; export type A = DatabaseEvent['type']`],
+    ['interface A<T> { a(b: 1«», c?: 1»): A<T[]>; «»d?: 1» } «»export type B = 1»'],
+    ['declare class A { private a; «»b(): void» }'],
+    ['«interface A { a: 1; b: 2 }»type A = { b: 2 } & Pick<{ a: 1; c: 3 }, "a">»'],
+  ]
+  const pairOf = (at: number): [string, string] => [`/then-${at}.ts`, `/now-${at}.ts`]
+  const files = new Map(
+    samples.flatMap(([text], at) =>
+      pairOf(at).map((path, side) => [path, `export ${text.replace(/«(.*?)»(.*?)»/g, `$${side + 1}`)}`]),
+    ),
+  )
+  const small = { ...options, types: [], lib: ['lib.es5.d.ts'] }
+  const reader = ts.createCompilerHost(small)
+  reader.readFile = path => files.get(path) ?? ts.sys.readFile(path)
+  const program = ts.createProgram([...files.keys()], small, reader)
+
+  for (const [at, [text, change]] of samples.entries())
+    it(`${change === undefined ? 'is no break' : 'is found'}: ${text}`, () => {
+      expect(typeChanges(program, [pairOf(at)], growing)).toEqual(change === undefined ? [] : [change])
+    })
+})
