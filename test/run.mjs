@@ -25,8 +25,6 @@ async function main() {
   const files = jobs.flatMap(filesRunBy)
   showSlowest(files)
   if (options.record) recordDurations(files)
-  const late = jobs.filter(job => !results.some(({ name }) => name === job.name))
-  if (late.length > 0) console.log(`\nNo time was left for these files of the newest commits' areas:\n${listOf(late)}`)
   conclude(results, [
     ...(options.gate ? ['npm run soak runs the other tests.'] : []),
     ...(wanted.tiers.includes('extended')

@@ -25,8 +25,6 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          # The gate chooses tests by the newest commits.
-          fetch-depth: 50
       - name: The gate
         # The checkout and the runner's home belong to another user, which git and Firefox refuse.
         run: |

@@ -1,5 +1,5 @@
 /**
- * How long each test file takes, by which the gate and the soak size their jobs. `durations.json`
+ * How long each test file takes, by which the soak sizes its jobs. `durations.json`
  * has the seconds of the slow files, and `npm test -- --record` writes it.
  */
 // @ts-check
@@ -26,7 +26,7 @@ const isInBrowser = name => name.endsWith('.spec.ts')
 export const nameOf = ({ project, path }) => `${project} ${path}`
 
 /** @param {readonly TestFile[]} files */
-export const secondsOf = files =>
+const secondsOf = files =>
   files
     .map(nameOf)
     .reduce((sum, name) => sum + (recorded[name] ?? (isInBrowser(name) ? browserSeconds : quickSeconds)), 0)

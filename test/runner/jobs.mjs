@@ -65,7 +65,7 @@ export function provideChromium() {
  * Each lane takes the next job that is ready, until none is left.
  * @param {readonly Job[]} jobs
  * @param {(job: Job, result: Result) => void} [onResult]
- * @returns {Promise<Result[]>} Of the jobs that were started.
+ * @returns {Promise<Result[]>}
  */
 export async function runJobs(jobs, onResult) {
   mkdirSync(reports, { recursive: true })

@@ -9,7 +9,7 @@
  * @param {number} lanes
  * @param {(job: Job) => Promise<void>} run
  */
-export async function inLanes(jobs, lanes, run, nowMs = () => performance.now()) {
+export async function inLanes(jobs, lanes, run) {
   const waiting = new Set(jobs)
   /** @type {Map<Job, Promise<unknown>>} */
   const running = new Map()
@@ -22,7 +22,6 @@ export async function inLanes(jobs, lanes, run, nowMs = () => performance.now())
     for (const job of waiting) {
       if (running.size === lanes || !isReady(job)) continue
       waiting.delete(job)
-      if (nowMs() > (job.startByMs ?? Infinity)) continue
       const ended = run(job).then(() => running.delete(job))
       running.set(job, ended)
     }

@@ -1,7 +1,6 @@
 /** The parts of `npm test`, and which of them its options select. */
 import { parseArgs } from 'node:util'
 import { areas } from './areas.mjs'
-import { gateJobs } from './gate.mjs'
 import { filesOf, tiers } from './selection.mjs'
 
 /**
@@ -24,7 +23,6 @@ import { filesOf, tiers } from './selection.mjs'
  * @typedef {object} Run
  * @property {string} name
  * @property {TestFile[]} files
- * @property {number} [startByMs] The job is left out if no lane is free for it by then.
  * @property {string} [node] Another Node than this one.
  * @property {string} [cwd] Another checkout than this one.
  */
@@ -64,7 +62,7 @@ export const help = `npm test -- [options]
   --basic       run the basic tier, the default: every layer, in about three minutes
   --extended    run the rest, and the checks; with --basic, everything
   --gate        run what CI runs, within 30 minutes: the checks, all but the slow files,
-                the releases, each browser, and then the areas of the newest commits
+                the releases, the manual's samples, and each browser
   --area NAME   run one feature's folder in each kind of test; repeatable. Areas:
                 ${wrapped(areas)}
   --only PART   run one part and the builds that it needs; repeatable. Parts:
@@ -107,10 +105,10 @@ export function planOf(args) {
   const only = [...values.only, ...(values.quick ? quickParts : [])]
   const named = tiers.filter(tier => values[tier])
   const byDefault = values.deep || values.gate || only.length > 0 || values.area.length > 0 ? tiers : ['basic']
-  const wanted = { tiers: named.length > 0 ? named : byDefault, areas: values.area }
+  const wanted = { tiers: named.length > 0 ? named : byDefault, areas: values.area, gate: values.gate }
   const chosen = partsOf(only.length > 0 ? only : allParts, wanted)
   const jobs = values.deep ? chosen.map(job => ({ ...job, env: { ...job.env, DEEP: '1' } })) : chosen
-  return { options: values, wanted, jobs: values.gate ? gateJobs(jobs) : jobs }
+  return { options: values, wanted, jobs }
 }
 
 /**

@@ -59,7 +59,7 @@ const isListed = (list, project, path) => wordsOf(list).some(pattern => isNamedB
 
 const tierOf = (project, path) => (isListed(basic[project] ?? '', project, path) ? 'basic' : 'extended')
 
-/** Whether the gate always runs this file. */
+/** Whether the gate runs this file. */
 export function isGated({ project, path }) {
   const { only = '*', without = '' } = gated[project] ?? {}
   return isListed(only, project, path) && !isListed(without, project, path)
@@ -68,11 +68,13 @@ export function isGated({ project, path }) {
 /**
  * The files of a project that are in one of the wanted tiers and in one of the wanted areas.
  * @param {string} project
- * @param {{ tiers?: readonly string[], areas?: readonly string[] }} wanted Without areas: any file.
+ * @param {{ tiers?: readonly string[], areas?: readonly string[], gate?: boolean | undefined }} wanted
+ *   Without areas: any file.
  */
 export function filesOf(project, wanted = {}, among = testFiles) {
   const { areas = [] } = wanted
   return among
     .filter(path => paths[project].test(path) && (wanted.tiers ?? tiers).includes(tierOf(project, path)))
+    .filter(path => !wanted.gate || isGated({ project, path }))
     .filter(path => areas.length === 0 || areasOf(`test/${path}`).some(area => areas.includes(area)))
 }

@@ -1,5 +1,5 @@
 /**
- * Which test files `npm test` runs, and which the gate always runs. A name is the path below the
+ * Which test files `npm test` runs, and which the gate runs. A name is the path below the
  * project's folder, without `.test.ts` or `.spec.ts`, and `*` stands for any text.
  */
 
@@ -79,8 +79,8 @@ export const basic = {
 
 /**
  * The gate runs a project `without` its slow files, or `only` a short trial of it. It runs all of
- * a project that is not listed. It always has the basic tier, the kept plans, and what the releases
- * have stored.
+ * a project that is not listed. It always has the basic tier, the kept plans, and the stores,
+ * programs and samples of the releases.
  * @type {Record<string, { only?: string, without?: string }>}
  */
 export const gated = {
@@ -110,12 +110,12 @@ export const gated = {
       rooms/move rooms/room-forms rooms/rooms rooms/slow-* rooms/switch rooms/three-way-merge
       simulator/faults simulator/own-tests simulator/plans simulator/trace
       spaces/dropped-spaces spaces/groups spaces/late-spaces spaces/lost-* spaces/spaces
-      storage/crash-points storage/damaged-* storage/full-disk
+      storage/damaged-* storage/full-disk
       tabs/adoption tabs/busy-tabs tabs/moving-adopters tabs/old-* tabs/reloads tabs/shared-tabs
       tabs/shared-tabs-writes tabs/successors tabs/tab-* tabs/tabs
       timers/host-timers timers/timers
-      transactions/across-spaces transactions/additions transactions/commit-kills transactions/locks
-      transactions/prepared transactions/prepared-spaces transactions/transactions
+      transactions/across-spaces transactions/additions transactions/locks
+      transactions/prepared transactions/prepared-spaces
       witnesses/copied-device witnesses/waste witnesses/witness witnesses/witness-cases witnesses/witness-forgeries
       witnesses/witness-limits witnesses/witness-moves witnesses/witness-round-trips`,
   },
@@ -156,9 +156,9 @@ export const gated = {
       simulator/diagram storage/page-store-damage storage/store-place threads/shared-writer
       transactions/contended-keys`,
   },
-  conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations ways/ways' },
-  package: { without: 'bundlers doc-comments examples git-url image linked rule-types traces' },
-  browser: { only: 'api/conformance collections/migrations live/live releases/released*' },
+  conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations' },
+  package: { without: 'bundlers doc-comments git-url image linked rule-types traces' },
+  browser: { only: 'api/conformance collections/migrations examples/examples live/live releases/released*' },
   demo: { only: 'demo/demo-bank' },
   chromium: { only: 'api/blobs tabs/tabs' },
   firefox: { only: 'examples/manual storage/storage tabs/tabs' },
