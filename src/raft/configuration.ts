@@ -42,6 +42,12 @@ export const levelOf = (configuration: Configuration): number => configuration.l
 export const isVoter = (configuration: Configuration, id: PeerId): boolean =>
   configuration.voters.includes(id) || configuration.outgoing.includes(id)
 
+/** It is a majority by itself. False for a newcomer's configuration, which has no voters. */
+export function votesAlone(configuration: Configuration, id: PeerId): boolean {
+  const voters = votersOf(configuration)
+  return voters.length === 1 && voters[0] === id
+}
+
 /** A witness votes, in one half or in both. */
 export const hasWitnessVote = (configuration: Configuration): boolean =>
   configuration.witness !== undefined && isVoter(configuration, configuration.witness.id)

@@ -19,7 +19,7 @@
  * HASTE3  A voter without a leader that refuses a pre-vote for its shorter log campaigns itself.
  */
 import { type PeerId, type Term, term } from '../base/ids.ts'
-import { hasWitnessVote, isVoter, votersOf } from './configuration.ts'
+import { hasWitnessVote, isVoter, votersOf, votesAlone } from './configuration.ts'
 import { termAfter } from './drawn-terms.ts'
 import { becomeLeader } from './leader.ts'
 import { callLeader, patienceTicks } from './quiescence.ts'
@@ -43,10 +43,7 @@ const mayCampaign = (state: State): boolean =>
   state.term < Number.MAX_SAFE_INTEGER
 
 /** This peer is a majority by itself. */
-export const isSoleVoter = (state: State): boolean => {
-  const voters = votersOf(state.configurations.current)
-  return voters.length === 1 && voters[0] === state.id
-}
+export const isSoleVoter = (state: State): boolean => votesAlone(state.configurations.current, state.id)
 
 /** One tick of any peer except the leader. */
 export function tickElection(state: State): void {

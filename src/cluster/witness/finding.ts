@@ -90,7 +90,7 @@ function findingIn(report: Report, cluster: ClusterId, own: Own | undefined): Fi
 
 /**
  * The votes have moved to this log of the replica's cluster, and the replica does not know it. It
- * has slept, or is a copy from before the move.
+ * has slept, is a newcomer, or is a copy from before the move.
  */
 export function hasMissedMove(report: Report, own: Own): boolean {
   const { id, votes, last } = report.state.log!

@@ -13,7 +13,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import type { Index, PeerId } from '../../base/ids.ts'
 import { formatLevels } from '../../base/levels.ts'
 import type { Clock } from '../../platform.ts'
-import { decodeConfiguration, hasWitnessVote, isJoint, isWitnessed } from '../../raft/configuration.ts'
+import { decodeConfiguration, hasWitnessVote, isWitnessed, votesAlone } from '../../raft/configuration.ts'
 import { electionOf } from '../../raft/drawn-terms.ts'
 import type { LogPoint, Message } from '../../raft/types.ts'
 import type { Progress } from '../../raft-group/part-rows.ts'
@@ -157,8 +157,7 @@ export class WitnessSession {
     if (isSoleVoter && isDeposed && replica.leader !== undefined) replica.dropLeader()
     if (replica.leader !== undefined && this.isBeforeMove(term)) {
       // No move can have happened without the only voter.
-      if (configuration.voters.every(id => id === self) && !isJoint(configuration))
-        return this.fork(replica.status().lastIndex)
+      if (votesAlone(configuration, self)) return this.fork(replica.status().lastIndex)
       replica.dropLeader()
     }
     const nowMs = clock.now()

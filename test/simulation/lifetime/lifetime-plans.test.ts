@@ -16,6 +16,7 @@ const told: Readonly<Record<string, string>> = {
   'merge-cancelled-twice.json': 'the merge of cy is cancelled',
   'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
   'new-link-with-data-back.json': 'the switch of bob is cancelled',
+  'newcomer-misses-an-election.json': 'eve is killed during the join',
   'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',
   'reads-amid-a-replace.json': 'restores a large file',
   'recovery-amid-a-join.json': 'bob recovers',

@@ -94,6 +94,12 @@ export const witnessMutations: readonly WitnessMutation[] = [
     edits: [['term < this.log.last.term && this.hasMissedMove', 'false']],
   },
   {
+    name: 'WIT7 a newcomer takes itself for a copy from before the move',
+    foundBy: ['simulation/witnesses/witness-races', 'misses an election'],
+    file: 'src/cluster/witness/session.ts',
+    edits: [['votesAlone(configuration, self)', 'configuration.voters.every(id => id === self)']],
+  },
+  {
     name: 'WIT8 an address creates any number of rooms',
     foundBy: ['simulation/witnesses/witness-limits', 'so many new rooms'],
     file: 'src/witness/server/service.ts',
