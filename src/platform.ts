@@ -210,11 +210,14 @@ export type Cancel = () => void
  *       `now`; it may be (much) late.
  * CLOCK4  `soon` runs the callback after the current code has finished and, if possible, before the
  *       platform does other work: the output of one event-loop turn leaves together.
+ * CLOCK5  The clock of a core or a host closes with it, and then runs no timer. A timer that a call
+ *       waits for needs `onClosed`, which runs `soon` in its place, unless it is cancelled. A
+ *       platform's clock never closes. A clock over another one passes `onClosed` on.
  */
 export interface Clock {
   now(): number
   wall(): number
-  after(delayMs: number, run: () => void): Cancel
+  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel
   soon(run: () => void): void
 }
 

@@ -9,6 +9,7 @@ import { clearInterval, setInterval } from './timers.ts'
 const periodMs = 2 ** 31 - 1
 
 export class KeepAlive {
+  /** Infinite after `close`, so that no later call starts the timer again. */
   private holds = 0
   private timer: NodeJS.Timeout | undefined
 
@@ -42,6 +43,7 @@ export class KeepAlive {
 
   /** Releases everything for good. */
   close(): void {
+    this.holds = Number.POSITIVE_INFINITY
     clearInterval(this.timer)
     this.timer = undefined
   }

@@ -223,6 +223,7 @@ async function openGuest(
   const core = await keepAlive
     .during(() => openNodeGuest(cluster, device))
     .catch(async error => {
+      keepAlive.close()
       await device.store?.close()
       throw error
     })
@@ -324,6 +325,9 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
         transport.configure(join)
         return rendezvousFor(join, given => transport.createRendezvous({ ...given, openOwnSocket }))
       },
+    }).catch(error => {
+      keepAlive.close()
+      throw error
     }),
   )
   if (onEvent !== undefined) core.events(outsideCore(nodeClock, onEvent))
@@ -562,12 +566,13 @@ function hostedSpace(core: SpaceCore, keepAlive: KeepAlive): SpaceCore {
       now: () => core.clock.now(),
       wall: () => core.clock.wall(),
       soon: run => core.clock.soon(run),
-      after: (delayMs, run) => {
+      after: (delayMs, run, onClosed) => {
         const release = keepAlive.hold()
-        const cancel = core.clock.after(delayMs, () => {
+        const fire = (): void => {
           release()
           run()
-        })
+        }
+        const cancel = core.clock.after(delayMs, fire, onClosed)
         return () => {
           release()
           cancel()

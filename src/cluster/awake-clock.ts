@@ -40,15 +40,15 @@ export class AwakeClock implements Clock {
     return this.host.wall()
   }
 
-  after(delayMs: number, run: () => void): Cancel {
+  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel {
     const untilMs = this.now() + delayMs
     let cancel: Cancel
     const look = (): void => {
       const leftMs = untilMs - this.now()
-      if (leftMs > 0) cancel = this.host.after(leftMs, look)
+      if (leftMs > 0) cancel = this.host.after(leftMs, look, onClosed)
       else run()
     }
-    cancel = this.host.after(delayMs, look)
+    cancel = this.host.after(delayMs, look, onClosed)
     return () => cancel()
   }
 

@@ -6,6 +6,7 @@ import { isLevelRefusal } from '../base/levels.ts'
 import { LostConflicts } from '../core-ports/conflicts.ts'
 import { keysOf, newestIn } from '../core-ports/entries.ts'
 import { readOptions, timeoutMsDefault, transferMs } from '../core-ports/options.ts'
+import { pause } from '../core-ports/pause.ts'
 import type { Backend, HostCalls, Intended } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { DirectWrite, DirectWritePlace, SpaceAccess } from '../database/collection-layer.ts'
@@ -245,8 +246,7 @@ export class CollectionSpace {
         // A retryable conflict is with a prepared transaction. If that has read the catalog, nobody
         // else can create a collection.
         if (error.retryable && (isLate || !creates)) throw error
-        if (error.retryable)
-          await new Promise<void>(resolve => void core.clock.after(Math.min(heldPauseMs, leftMs()), resolve))
+        if (error.retryable) await pause(core.clock, Math.min(heldPauseMs, leftMs()))
         if (!isLate) return undefined
         throw lost.error('others keep changing the same documents')
       }

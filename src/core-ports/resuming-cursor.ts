@@ -125,7 +125,7 @@ export class ResumingCursor implements Cursor {
     const answersFlush = during === 'reopen' && this.pending?.isFlushed && this.policy.meansNoCommits?.(error)
     if (answersFlush) this.take()?.resolve(packBatches([]))
     if (answersFlush || delayMs === 0) retry()
-    else this.enter({ type: 'waiting', cancel: this.policy.clock.after(delayMs, retry) })
+    else this.enter({ type: 'waiting', cancel: this.policy.clock.after(delayMs, retry, retry) })
   }
 
   private take(): PendingNext | undefined {

@@ -8,7 +8,7 @@ export const timeoutClock = (clock: Data['clock']): Pick<Clock, 'now' | 'after'>
 export const withTimeouts = (clock: Data['clock'], timeouts: Pick<Clock, 'now' | 'after'>): Data['clock'] => ({
   now: () => clock.now(),
   wall: () => clock.wall(),
-  after: (delayMs, run) => clock.after(delayMs, run),
+  after: (delayMs, run, onClosed) => clock.after(delayMs, run, onClosed),
   soon: run => clock.soon(run),
   timeouts,
 })

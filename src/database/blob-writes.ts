@@ -6,7 +6,7 @@
  *        behind a write that waits. Each keeps its own time limit.
  * BLOB4  `close` gives such writes some time: without the Blob, they would have been sent already.
  */
-import { HarmonyError } from '../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import { formatLevels } from '../base/levels.ts'
 import { filled, hasBlob } from '../core-ports/encoding/blobs.ts'
 import { endsWithin } from '../core-ports/pause.ts'
@@ -70,7 +70,11 @@ export function inOrder<T>(
   const before = context.lastDelayedWrite
   let cancel = (): void => {}
   const late = new Promise<never>((_, reject) => {
-    cancel = clock.after(timeoutMs, () => reject(tooLate()))
+    cancel = clock.after(
+      timeoutMs,
+      () => reject(tooLate()),
+      () => reject(databaseClosed()),
+    )
   })
   const ready = Promise.all([hasBlobs(ops) ? prepared(database, ops, leftMs) : undefined, before, after])
   // In an object, because the next write does not wait for the answer to this one.

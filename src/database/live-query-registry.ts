@@ -218,7 +218,11 @@ export class LiveQueryRegistry {
     core.context.screen = {
       shows: (written, version, untilMs) =>
         new Promise(resolve => {
-          const cancel = timeoutClock(core.clock).after(Math.max(0, untilMs - timeoutClock(core.clock).now()), resolve)
+          const cancel = timeoutClock(core.clock).after(
+            Math.max(0, untilMs - timeoutClock(core.clock).now()),
+            resolve,
+            resolve,
+          )
           loaded.then(() => resolve(this.page?.shows(written, version, untilMs))).then(cancel)
         }),
     }

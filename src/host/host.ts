@@ -6,6 +6,7 @@
 import type { Database, Who } from '../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Tenant } from '../base/shares.ts'
+import { ClosableClock } from '../core-ports/closable-clock.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import { pause } from '../core-ports/pause.ts'
 import { ForGuest, isTransient, LimitError, withReason } from '../sync/protocol/errors.ts'
@@ -114,6 +115,7 @@ export class HostCore implements RoomsHost {
   private corruptions = 0
   private calls = 0
   private onCallsEnded: (() => void) | undefined
+  private readonly clock: ClosableClock
   private closing: Promise<void> | undefined
 
   /**
@@ -139,7 +141,9 @@ export class HostCore implements RoomsHost {
 
   private constructor(options: HostCoreOptions, list: LocalList) {
     const { sleepAfterMs = 30_000 } = options
-    const platform = options.backup === undefined ? options.platform : keepingLogs(options.platform)
+    this.clock = new ClosableClock(options.platform.clock)
+    const own = { ...options.platform, clock: this.clock }
+    const platform = options.backup === undefined ? own : keepingLogs(own)
     this.options = options
     this.platform = platform
     this.rules = options.rules
@@ -458,7 +462,7 @@ export class HostCore implements RoomsHost {
    * Lets calls end for some seconds, then closes all rooms. Repeated calls return the same promise.
    */
   close(): Promise<void> {
-    this.closing ??= this.end()
+    this.closing ??= this.end().finally(() => this.clock.close())
     return this.closing
   }
 
@@ -493,6 +497,7 @@ export class HostCore implements RoomsHost {
     const ask = async (): Promise<unknown> => create?.(who, name)
     const verdict = await inTime(this.platform.clock, this.rulesHost.limits.ruleMs, 'the rule create', ask).catch(
       error => {
+        if (!this.isOpen && isHarmonyError(error, 'CLOSED')) throw error
         this.report(new RuleCrash('the rule create has failed', error), name)
         if (error instanceof ForGuest) throw error.error
       },

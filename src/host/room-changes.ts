@@ -21,6 +21,7 @@ import { HarmonyError } from '../base/errors.ts'
 import { generateSecret } from '../base/secret.ts'
 import type { Tenant } from '../base/shares.ts'
 import { timeoutMsDefault } from '../core-ports/options.ts'
+import { pause } from '../core-ports/pause.ts'
 import { calledBy } from '../database/transaction/callers.ts'
 import type { CoreTransaction } from '../database/transaction/transaction.ts'
 import { randomId } from '../peer-files/store.ts'
@@ -105,7 +106,7 @@ export class RoomChanges {
       if (this.isStalled(row)) await this.giveUp(row)
       else {
         await new Promise<unknown>(resolve => {
-          platform.clock.after(pollMs, () => resolve(undefined))
+          void pause(platform.clock, pollMs).then(resolve)
           void this.founding.get(name)?.done.then(resolve)
         })
       }

@@ -147,7 +147,7 @@ export class RoomGuests {
     })
     let done = (): void => {}
     const started = new Promise<void>(resolve => {
-      const cancel = this.gateway.clock.after(startMs, resolve)
+      const cancel = this.gateway.clock.after(startMs, resolve, resolve)
       done = () => {
         cancel()
         resolve()

@@ -74,11 +74,15 @@ export class AwaitedWrites {
   private wakeAt(atMs: number): void {
     if (this.timer !== undefined && this.timer.atMs <= atMs) return
     this.timer?.cancel()
-    const cancel = this.clock.after(Math.max(0, atMs - this.clock.now()), () => {
+    const expire = (): void => {
       this.timer = undefined
       const now = this.clock.now()
       this.release(({ untilMs }) => untilMs <= now)
       if (this.writes.length > 0) this.wakeAt(Math.min(...this.writes.map(({ untilMs }) => untilMs)))
+    }
+    const cancel = this.clock.after(Math.max(0, atMs - this.clock.now()), expire, () => {
+      this.timer = undefined
+      this.release(() => true)
     })
     this.timer = { atMs, cancel }
   }

@@ -11,6 +11,7 @@ import { detailsOf } from '../base/error-details.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { historyShownBy } from '../core-ports/conflicts.ts'
 import { readOptions } from '../core-ports/options.ts'
+import { pause } from '../core-ports/pause.ts'
 import type { CoreSnapshot, CoreWrite } from '../core-ports/ports.ts'
 import { RangeSet } from '../core-ports/range-set.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
@@ -251,7 +252,7 @@ class Page implements LivePage, FramedPage {
   }
 
   private pause(): Promise<void> {
-    return new Promise(resolve => this.host.core.clock.after(pauseMs, resolve))
+    return pause(this.host.core.clock, pauseMs)
   }
 
   /**

@@ -490,7 +490,8 @@ export class Link {
       this.outbox.flush()
     }
     this.conclude()
-    this.host.clock.after(lingerMs, () => this.endpoint.close('refused'))
+    const close = (): void => this.endpoint.close('refused')
+    this.host.clock.after(lingerMs, close, close)
     this.host.onRefused(this, error)
     this.host.onClosed(this, `refused: ${error.message}`, 'lost')
   }

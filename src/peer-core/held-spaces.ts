@@ -14,6 +14,7 @@ import type { Spaces } from '../cluster/spaces/spaces.ts'
 import { AdditionError } from '../core-ports/addition-error.ts'
 import { conflict } from '../core-ports/conflicts.ts'
 import { idOf } from '../core-ports/options.ts'
+import { pause } from '../core-ports/pause.ts'
 import type { CoreDecide, CorePart, CoreWrite } from '../core-ports/ports.ts'
 import { refusalOf, tooLargeToPrepare } from '../core-ports/refusals.ts'
 import type { Clock } from '../platform.ts'
@@ -198,7 +199,7 @@ async function commitHeldIn(
       const found = await findHeld(clients, id, leftMs)
       if (typeof found !== 'object') return 'decided'
     }
-    await new Promise<void>(resolve => void clock.after(Math.min(leftMs, pauseMs), resolve))
+    await pause(clock, Math.min(leftMs, pauseMs))
   }
 }
 

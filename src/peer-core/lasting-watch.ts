@@ -8,6 +8,7 @@
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import type { Life } from '../cluster/life/driver.ts'
 import { withResync } from '../core-ports/cursor.ts'
+import { pause } from '../core-ports/pause.ts'
 import type { CoreWatch, Cursor } from '../core-ports/ports.ts'
 import { ResumingCursor } from '../core-ports/resuming-cursor.ts'
 
@@ -36,7 +37,7 @@ export async function lastingWatch({ life, isStaging, start }: LastingHost, requ
     open(request).catch(async error => {
       const isStopped = isHarmonyError(error, 'CLOSED') || isHarmonyError(error, 'QUOTA')
       if (!isStopped || !mayGoOn() || clock.now() >= untilMs) throw error
-      await new Promise<void>(resolve => clock.after(retryMs, resolve))
+      await pause(clock, retryMs)
       return openFirst()
     })
 

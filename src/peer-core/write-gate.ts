@@ -2,7 +2,7 @@
  * Holds back the writes of all spaces while a peer stages its data for a merge. A write that
  * was acknowledged after the copy had begun would be lost with the data.
  */
-import { HarmonyError } from '../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../base/errors.ts'
 import type { Clients } from '../cluster/clients/clients.ts'
 import type { Clock } from '../platform.ts'
 
@@ -39,11 +39,12 @@ export class WriteGate {
   /** Makes the call again when the gate opens. */
   later<T>(timeoutMs: number, call: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const cancel = this.clock.after(timeoutMs, () => {
+      const expire = (): void => {
         this.held?.delete(write)
         const message = 'this peer is putting its data aside to merge them with those of a room; try again'
         reject(new HarmonyError('TIMEOUT', message, { retryable: true }))
-      })
+      }
+      const cancel = this.clock.after(timeoutMs, expire, () => reject(databaseClosed()))
       const write = (): void => {
         cancel()
         new Promise<T>(done => done(call())).then(resolve, reject)

@@ -254,10 +254,11 @@ export class Undecided {
   /** Calls `run` once: after the decision, or after `limitMs` if that is sooner. */
   within(clock: Pick<Clock, 'after'>, id: string, limitMs: number, run: () => void): void {
     if (!this.fates.has(id)) return run()
-    const cancelTimer = clock.after(limitMs, () => {
+    const giveUp = (): void => {
       cancelWait()
       run()
-    })
+    }
+    const cancelTimer = clock.after(limitMs, giveUp, giveUp)
     const cancelWait = this.whenDecided(id, () => {
       cancelTimer()
       run()

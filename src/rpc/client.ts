@@ -12,6 +12,7 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
 import { type ErrorCode, errorFromRecord, HarmonyError } from '../base/errors.ts'
+import { ClosableClock } from '../core-ports/closable-clock.ts'
 import type { PackedEntries } from '../core-ports/entries.ts'
 import {
   type Args,
@@ -98,7 +99,8 @@ export interface Connected {
 
 /** Opens the core behind the port. Rejects with the error of the other side, or CLOSED. */
 export async function connectCore(port: RpcPort, options: ConnectOptions): Promise<Connected> {
-  const { clock, lend } = options
+  const { lend } = options
+  const clock = new ClosableClock(options.clock)
   const feed = new Feed()
   const endSignalings: (() => void)[] = []
   const connection = new Connection(port, {
@@ -138,7 +140,7 @@ export async function connectCore(port: RpcPort, options: ConnectOptions): Promi
       await connection.ask(undefined, 'adopt', remote, await lend(given))
     },
     close() {
-      closing ??= connection.close()
+      closing ??= connection.close().finally(() => clock.close())
       return closing
     },
   }

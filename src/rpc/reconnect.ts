@@ -22,6 +22,7 @@ import { databaseClosed, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
+import { ClosableClock } from '../core-ports/closable-clock.ts'
 import type { Result } from '../core-ports/methods.ts'
 import { type Args, type MethodName, methods } from '../core-ports/methods.ts'
 import { timeoutMsDefault } from '../core-ports/options.ts'
@@ -76,7 +77,7 @@ interface Parked {
 export class ReconnectingClient {
   /** Usable once the first `attach` has resolved. */
   readonly core: Core
-  private readonly hostClock: Data['clock']
+  private readonly hostClock: ClosableClock
   /** The time in which this tab was frozen counts against no call. */
   private readonly clock: AwakeClock
   private readonly feed = new Feed()
@@ -99,7 +100,8 @@ export class ReconnectingClient {
   private lastAnswered = 0
   private cancelSweep: Cancel | undefined
 
-  constructor(clock: Data['clock']) {
+  constructor(platformClock: Data['clock']) {
+    const clock = new ClosableClock(platformClock)
     this.hostClock = clock
     this.clock = new AwakeClock(clock)
     this.state = { type: 'connecting', sinceMs: this.clock.now(), why: noHolder, opening: undefined }
@@ -181,6 +183,7 @@ export class ReconnectingClient {
       if (!isHarmonyError(error, 'CLOSED') && !isHarmonyError(error, 'TIMEOUT')) throw error
     } finally {
       this.end(databaseClosed())
+      this.hostClock.close()
     }
   }
 

@@ -8,6 +8,7 @@ import type { DatabaseEvent } from '../../src/api/types.ts'
 import { compareBytes } from '../../src/base/bytes.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { peerId, term } from '../../src/base/ids.ts'
+import { ClosableClock } from '../../src/core-ports/closable-clock.ts'
 import type { PackedEntries } from '../../src/core-ports/entries.ts'
 import { noStatus } from '../../src/core-ports/no-status.ts'
 import type {
@@ -52,7 +53,7 @@ export const testClock: Core['clock'] = {
 export class MemoryCore implements Core {
   readonly context: CoreContext = {}
   readonly isPeer = true
-  readonly clock = testClock
+  readonly clock = new ClosableClock(testClock)
   /** What arrived, for tests that look at what the API layer sends. */
   readonly reads: CoreReadOptions[] = []
   readonly joins: CoreJoin[] = []
@@ -67,7 +68,7 @@ export class MemoryCore implements Core {
   private readonly watches = new MemoryWatches()
   private nextHeld = 1
   private readonly locks = new Locks({
-    clock: testClock,
+    clock: this.clock,
     random: { fill: bytes => bytes.fill(7) },
     self: peerId('a'.repeat(32)),
     leader: () => peerId('a'.repeat(32)),
@@ -314,7 +315,7 @@ export class MemoryCore implements Core {
   lock({ timeoutMs, ...parameters }: CoreLock): Promise<{ readonly startOrder: number }> {
     return new Promise((resolve, reject) => {
       this.run(() => {
-        const cancel = testClock.after(timeoutMs + 1, () => this.locks.tick())
+        const cancel = this.clock.after(timeoutMs + 1, () => this.locks.tick())
         this.locks.lock(parameters, timeoutMs, answer => {
           cancel()
           this.push()
@@ -474,6 +475,8 @@ export class MemoryCore implements Core {
     for (const reject of this.pending) reject(new HarmonyError('CLOSED', 'closed'))
     this.watches.close()
     this.waiting.close()
+    this.clock.close()
+    for (const space of this.named.values()) space.clock.close()
   }
 
   get listeners(): number {

@@ -4,6 +4,7 @@ import { loadPart } from '../../../src/database/load-part.ts'
 import { openBridge } from '../../../src/rpc/bridge.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import type { NostrRequest, RelayCalls, RelayEvents } from '../../network/nostr/wire.ts'
+import { atMost, whenAborted } from '../tabs/at-most.ts'
 
 const retryMs = 5000
 
@@ -28,13 +29,14 @@ export function startRelaySession(request: NostrRequest, coreEnded: AbortSignal)
 
 /** Undefined: the session has ended before its script arrived. */
 async function load(request: NostrRequest, core: RelayEvents, ended: AbortSignal) {
+  const over = whenAborted(ended)
   while (!ended.aborted) {
     try {
       const { runRelaySession } = await loadPart(() => import('./nostr.ts'), 'runRelaySession')
       if (!ended.aborted) return runRelaySession(request, core, ended)
     } catch (error) {
       core.state({ state: 'down', reason: messageOf(error) })
-      await new Promise(resolve => setTimeout(resolve, retryMs))
+      await atMost(retryMs, over)
     }
   }
   return undefined

@@ -16,6 +16,7 @@ import type {
   TypeOfRules,
 } from '../../../src/api/types.ts'
 import { loadPart } from '../../../src/database/load-part.ts'
+import { atMost } from '../tabs/at-most.ts'
 import { holderLockName } from '../tabs/names.ts'
 import { inOrder } from './call-order.ts'
 import { EarlyWorker, isWorkerAhead } from './launch.ts'
@@ -108,7 +109,7 @@ async function openWith<C extends CollectionDefinitions, M>(
         else if (runs) import('./inlined-worker.ts').then(part => early.start(part.workerScript)).catch(() => {})
       })
       const asked = requesting.catch(() => {})
-      if (!isWorkerAhead()) await Promise.race([asked, new Promise(resolve => setTimeout(resolve, locksWaitMs))])
+      if (!isWorkerAhead()) await atMost(locksWaitMs, asked)
       const loading = loadPart(() => import('./open.ts'), 'openInPage')
       requestParts(options)
       return loading

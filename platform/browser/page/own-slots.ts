@@ -14,6 +14,7 @@
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import type { CoreDatabase } from '../../../src/database/core-database.ts'
 import { nextTurn } from '../../network/next-turn.ts'
+import { atMost } from '../tabs/at-most.ts'
 import { prefixOf } from '../tabs/names.ts'
 import type { Opening } from './opening.ts'
 import { forClosing, forOthers } from './waits.ts'
@@ -84,13 +85,10 @@ async function closeIfOver(db: Holder): Promise<void> {
 }
 
 function hasFailed(db: Holder): Promise<boolean> {
-  return new Promise(resolve => {
-    setTimeout(resolve, answerMsMax, false)
-    db.get('harmonydb', { consistency: 'local' }).then(
-      () => resolve(false),
-      error => resolve(isHarmonyError(error, 'STORAGE_LOST') || isHarmonyError(error, 'CLOSED')),
-    )
-  })
+  return atMost(answerMsMax, db.get('harmonydb', { consistency: 'local' })).then(
+    () => false,
+    error => isHarmonyError(error, 'STORAGE_LOST') || isHarmonyError(error, 'CLOSED'),
+  )
 }
 
 const keyOf = (name: string): string => `${prefixOf(name)}slots`

@@ -84,6 +84,7 @@ class SharedOutbox implements Outbox {
   private readonly pending = new Set<Promise<unknown>>()
   /** Callbacks that release the locks of openings which this tab holds or waits for. */
   private readonly atClose: (() => void)[] = []
+  private readonly probes = new Set<(isAlive: boolean) => void>()
   private closed = false
   /** The serial of the last draft that this tab has added. */
   private lastSerial = 0
@@ -309,11 +310,18 @@ class SharedOutbox implements Outbox {
 
   isHolderAlive(timeoutMs: number): Promise<boolean> {
     const pings = this.pingChannel()
-    return new Promise<boolean>(resolve => {
-      pings.onmessage = ({ data }) => data === 'pong' && resolve(true)
+    return new Promise(resolve => {
+      const end = (isAlive: boolean): void => {
+        clearTimeout(timer)
+        this.probes.delete(end)
+        pings.close()
+        resolve(isAlive)
+      }
+      const timer = setTimeout(end, timeoutMs, false)
+      this.probes.add(end)
+      pings.onmessage = ({ data }) => data === 'pong' && end(true)
       pings.postMessage('ping')
-      setTimeout(resolve, timeoutMs, false)
-    }).finally(() => pings.close())
+    })
   }
 
   /** Tabs up to 0.5 ignore this request, and keep the lock until their upload has ended. */
@@ -338,6 +346,7 @@ class SharedOutbox implements Outbox {
     await Promise.allSettled(this.pending)
     await this.connection?.end()
     for (const end of this.atClose) end()
+    for (const end of this.probes) end(false)
     this.channel.close()
   }
 

@@ -11,6 +11,7 @@ import { loadPart } from '../../../src/database/load-part.ts'
 import type { ConnectOptions, Peek } from '../../../src/rpc/client.ts'
 import type { RpcPort } from '../../../src/rpc/protocol.ts'
 import { bridgeVersion, otherBuild } from '../../network/opening-wire.ts'
+import { atMost } from '../tabs/at-most.ts'
 import type { BrowserAbout, BrowserRequest, OnPage, OpenedBrowserCore } from '../worker/open-core.ts'
 import { type EarlyWorker, type Launched, launch, type Script } from './launch.ts'
 import { forScripts, type Opening } from './opening.ts'
@@ -155,7 +156,7 @@ async function scriptOf(choice: WorkerChoice): Promise<Script> {
 async function loadScript(choice: WorkerChoice, spare: string | undefined): Promise<Script> {
   if (spare === undefined) return scriptOf(choice)
   const loading = scriptOf(choice).then<Script>(script => (script instanceof URL ? loadCopy(script) : script))
-  return Promise.race([loading.catch(() => spare), new Promise<string>(use => setTimeout(use, scriptWaitMs, spare))])
+  return (await atMost(scriptWaitMs, loading).catch(() => spare)) ?? spare
 }
 
 /**

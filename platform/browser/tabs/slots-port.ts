@@ -4,6 +4,7 @@ import type { Completion, Directory, Result, SlotEntry, SlotEvents, SlotState, S
 import { browserSite } from '../worker/storage/browser-site.ts'
 import { opfsError } from '../worker/storage/opfs/handles.ts'
 import { removePlace } from '../worker/storage/store-place.ts'
+import { atMost, whenAborted } from './at-most.ts'
 import { hasDrafts, readEntries, writeEntry } from './list.ts'
 import { adoptSlot, type Slot, slotLocks, slotsWithStore } from './slots.ts'
 
@@ -11,8 +12,6 @@ import { adoptSlot, type Slot, slotLocks, slotsWithStore } from './slots.ts'
 const pollMs = 250
 /** A slot is released when its entry is written, or after this time. */
 const recordMsMax = 1000
-
-const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 
 export class TabSlots implements Slots {
   readonly own: number
@@ -44,17 +43,18 @@ export class TabSlots implements Slots {
   whenFree(index: number, done: () => void): () => void {
     const waiting = new AbortController()
     const { signal } = waiting
+    const cancelled = whenAborted(signal)
     const wait = async (): Promise<void> => {
       while (!signal.aborted) {
         const { tenureOf, isFree } = await slotLocks(this.name)
         const tenure = tenureOf(index)
         if (tenure !== undefined) return navigator.locks.request(tenure, { mode: 'shared', signal }, () => {})
         if (isFree(index)) return
-        await pause(pollMs)
+        await atMost(pollMs, cancelled)
       }
     }
     void wait()
-      .catch(() => pause(pollMs))
+      .catch(() => atMost(pollMs, cancelled))
       .then(() => signal.aborted || done())
     return () => waiting.abort()
   }
@@ -136,7 +136,7 @@ export class TabSlots implements Slots {
       this.held.delete(slot.index)
       this.directories.delete(slot.index)
     }
-    await Promise.race([this.recording, pause(recordMsMax)])
+    await atMost(recordMsMax, this.recording)
     slot.release()
   }
 }

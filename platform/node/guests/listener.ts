@@ -21,6 +21,7 @@ import { limitNotices } from '../limit-notices.ts'
 import type { AddressOf } from '../proxies.ts'
 import type { Route } from '../routes.ts'
 import { refuseUpgrade } from '../signaling/server.ts'
+import { clearTimeout, setTimeout } from '../timers.ts'
 import { answerCall, answersMethod, bodyOf, idempotencyKeyOf, tokenOf } from './http-calls.ts'
 import { readsRefusals } from './socket.ts'
 
@@ -188,7 +189,9 @@ export class GuestListener {
 }
 
 function closeSoon(socket: WebSocket): void {
+  if (socket.readyState === socket.CLOSED) return
   socket.close()
   // Frames that the guest does not read would keep the socket open.
-  setTimeout(() => socket.terminate(), 1_000).unref()
+  const linger = setTimeout(() => socket.terminate(), 1_000).unref()
+  socket.once('close', () => clearTimeout(linger))
 }

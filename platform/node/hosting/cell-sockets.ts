@@ -7,7 +7,7 @@ import { CellOfThree } from '../../../src/host/cell/cell.ts'
 import { type CellSocket, type SocketEvents, socketMessageBytesMax } from '../../../src/host/cell/mux-connection.ts'
 import type { Dial } from '../../../src/host/cell/mux-connections.ts'
 import type { HostCore } from '../../../src/host/host.ts'
-import { setTimeout } from '../timers.ts'
+import { clearTimeout, setTimeout } from '../timers.ts'
 
 export const cellPath = '/cell'
 
@@ -79,7 +79,9 @@ function adapt(socket: WebSocket): CellSocket {
     },
     close() {
       socket.close()
-      setTimeout(() => socket.terminate(), closingMsMax).unref()
+      if (socket.readyState === WebSocket.CLOSED) return
+      const linger = setTimeout(() => socket.terminate(), closingMsMax).unref()
+      socket.once('close', () => clearTimeout(linger))
     },
   }
 }

@@ -25,7 +25,7 @@ import { loadPackage } from '../native-package.ts'
 
 export const nodeDataChannel = loadPackage<typeof import('node-datachannel')>('node-datachannel')
 
-import { setImmediate } from '../timers.ts'
+import { clearTimeout, setImmediate, setTimeout } from '../timers.ts'
 
 /** @throws HarmonyError VALIDATION in a worker thread. */
 export function assertMainThread(): void {
@@ -57,14 +57,24 @@ export function shielded<A extends readonly unknown[]>(callback: (...args: A) =>
   }
 }
 
-const kept = new Set<object>()
+/** After this time, everything has closed, whether the library reported it or not. */
+const closingMsMax = 5_000
+
+/** An object that is closing has a timer. */
+const kept = new Map<object, NodeJS.Timeout | undefined>()
 
 export function keep(object: object): void {
-  kept.add(object)
+  kept.set(object, undefined)
 }
 
 export function release(object: object): void {
+  clearTimeout(kept.get(object))
   kept.delete(object)
+}
+
+/** The library sometimes does not report a close. */
+export function releaseAtLatest(object: object): void {
+  if (kept.has(object)) kept.set(object, setTimeout(() => release(object), closingMsMax).unref())
 }
 
 /** For tests: the number of connections and channels that have not closed yet. */

@@ -33,10 +33,19 @@ import type { RtcOptions, RtcTransport } from '../../network/rtc-transport.ts'
 import { isEarlyBun } from '../runtime.ts'
 import { Breaks } from '../tcp/breaks.ts'
 import { type LaneHost, MovableLane } from '../tcp/lane.ts'
-import { setImmediate, setTimeout } from '../timers.ts'
+import { setImmediate } from '../timers.ts'
 import { asAdoptable } from './adoptable.ts'
 import { nativeIceServers } from './ice-servers.ts'
-import { assertMainThread, bindAddressNeeded, keep, nodeDataChannel, release, shielded, tune } from './native.ts'
+import {
+  assertMainThread,
+  bindAddressNeeded,
+  keep,
+  nodeDataChannel,
+  release,
+  releaseAtLatest,
+  shielded,
+  tune,
+} from './native.ts'
 import { portConfig, type UdpOptions, withPublicAddress } from './public-address.ts'
 
 export interface NodeTransportOptions extends UdpOptions {
@@ -137,9 +146,6 @@ export function createNodeTransport(options: NodeTransportOptions): RtcTransport
     },
   }
 }
-
-/** After this time, everything has closed, whether the library reported it or not. */
-const forgetDelayMs = 5_000
 
 interface NativeLink {
   channels(slot: number): Readonly<Record<Lane, HostChannel>>
@@ -301,11 +307,8 @@ function createNativeLink(
       disposed = true
       waiting = []
       withheld = []
-      // The library sometimes does not report a close.
-      setTimeout(() => {
-        if (connection !== undefined) release(connection)
-        for (const pair of slots.values()) for (const lane of lanes) pair[lane].forget()
-      }, forgetDelayMs).unref()
+      if (connection !== undefined) releaseAtLatest(connection)
+      for (const pair of slots.values()) for (const lane of lanes) pair[lane].forget()
       // An adopted connection belongs to the application and stays open, without our channels.
       if (adopted === undefined) connection?.close()
     },
@@ -323,7 +326,7 @@ interface ChannelEvents {
 interface NativeChannel extends HostChannel {
   sendText(text: string): void
   attach(channel: DataChannel, events: ChannelEvents): void
-  /** Allows the library's objects to be collected. */
+  /** Allows the library's objects to be collected once they have closed. */
   forget(): void
 }
 
@@ -332,7 +335,7 @@ function createNativeChannel(isAdopted: boolean): NativeChannel {
   const attached: DataChannel[] = []
   return {
     forget() {
-      for (const native of attached) release(native)
+      for (const native of attached) releaseAtLatest(native)
     },
     attach(native, events) {
       channel = native

@@ -152,7 +152,9 @@ export function createTcpChannel(socket: TLSSocket, events: TcpEvents): TcpChann
       isClosing = true
       socket.resume()
       socket.end(Buffer.alloc(lengthBytes))
-      setTimeout(() => socket.destroy(), lingerMs).unref()
+      if (socket.destroyed) return
+      const linger = setTimeout(() => socket.destroy(), lingerMs).unref()
+      socket.once('close', () => clearTimeout(linger))
     },
   }
 }

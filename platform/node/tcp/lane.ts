@@ -24,7 +24,7 @@ import type { TLSSocket } from 'node:tls'
 import { hexDecode, hexEncode } from '../../../src/base/hex.ts'
 import type { Clock, Endpoint } from '../../../src/platform.ts'
 import { type ChannelEndpoint, createChannelEndpoint, type HostChannel } from '../../network/channel-endpoint.ts'
-import { setImmediate, setTimeout } from '../timers.ts'
+import { setImmediate } from '../timers.ts'
 import { acceptOne, createTcpChannel, dial, openMs, type Stop, type TcpChannel } from './connection.ts'
 
 const keyBytes = 32
@@ -77,6 +77,7 @@ export class MovableLane implements HostChannel {
   private otherMoved = false
   /** Messages may still wait in the channel of WebRTC. */
   private hasRest = true
+  private readonly lastWordsWaits = new Set<() => void>()
   private closed = false
 
   constructor(host: LaneHost) {
@@ -126,6 +127,7 @@ export class MovableLane implements HostChannel {
     if (this.closed) return
     this.closed = true
     this.stop()
+    for (const end of this.lastWordsWaits) end()
     const now = this.host.clock.now()
     if (this.medium === 'tcp' && now - this.heardMs >= silentMs) this.host.onBreak(now - this.attachedMs)
     this.tcp?.close()
@@ -138,8 +140,14 @@ export class MovableLane implements HostChannel {
    * process may not have read it yet.
    */
   afterLastWords(report: () => void): void {
-    if (this.listensToTcp && !this.closed) setTimeout(() => setImmediate(report), lastWordsMs).unref()
-    else report()
+    if (!this.listensToTcp || this.closed) return report()
+    const end = (): void => {
+      cancel()
+      this.lastWordsWaits.delete(end)
+      setImmediate(report)
+    }
+    const cancel = this.host.clock.after(lastWordsMs, end)
+    this.lastWordsWaits.add(end)
   }
 
   private get listensToTcp(): boolean {

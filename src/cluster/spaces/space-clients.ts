@@ -4,7 +4,7 @@
  * it under the same name.
  */
 import type { ByteRange } from '../../base/bytes.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import { index, type Timestamp, timestamp } from '../../base/ids.ts'
 import { type LockAnswer, type LockParameters, transactionEnded } from '../../locks/locks.ts'
 import type { Cancel, Done } from '../../platform.ts'
@@ -383,10 +383,15 @@ export class SpaceClients implements DataClients, WatchedSpace {
       cancel()
       done(found)
     }
-    const cancel = clock.after(this.left(byMs), () => {
+    const fail = (error: HarmonyError): void => {
       stopLooking?.()
-      done(new HarmonyError('TIMEOUT', 'this space did not start here in time; try again'))
-    })
+      done(error)
+    }
+    const cancel = clock.after(
+      this.left(byMs),
+      () => fail(new HarmonyError('TIMEOUT', 'this space did not start here in time; try again')),
+      () => fail(databaseClosed()),
+    )
     look()
   }
 

@@ -5,7 +5,7 @@
  * the space, there is always one. Then everything there is locked for a moment, so that no further
  * one joins and the others come to an end. The end of the space follows right behind that lock.
  */
-import { HarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, GroupId } from '../../base/ids.ts'
 import { group0 } from '../../peer-files/group-replay.ts'
 import type { Cancel, Clock, Done } from '../../platform.ts'
@@ -68,7 +68,11 @@ export function endSpace(host: SpaceEndHost, name: Uint8Array, group: Group, byM
       for (const cancel of cancels) cancel()
       step()
     }
-    const cancels = [clock.after(proposeEveryMs, again), host.whenChanged(again)]
+    const onClosed = (): void => {
+      for (const cancel of cancels) cancel()
+      done(databaseClosed())
+    }
+    const cancels = [clock.after(proposeEveryMs, again, onClosed), host.whenChanged(again)]
   }
   step()
 }

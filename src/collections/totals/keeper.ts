@@ -16,6 +16,7 @@ import { isLevelRefusal } from '../../base/levels.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults, shown } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import {
@@ -148,7 +149,7 @@ export class TotalsKeeper implements TotalsWriter {
   }
 
   private pause(ms: number): Promise<undefined> {
-    return new Promise(resolve => void this.background.core.clock.after(ms, () => resolve(undefined)))
+    return pause(this.background.core.clock, ms) as Promise<undefined>
   }
 
   private nextTask({ catalog, at }: KnownCatalog): Task | undefined {

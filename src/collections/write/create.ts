@@ -4,6 +4,7 @@ import { timestamp } from '../../base/ids.ts'
 import { importRow, underImport } from '../../core-ports/backup-rows.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults, storeReads } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
 import { collectionIn, encodeCatalog, levelOf, withCollection } from '../format/catalog.ts'
@@ -41,7 +42,7 @@ export async function createCollections(core: Data, definitions: readonly Defini
     } catch (error) {
       // Another peer has changed the catalog, or a prepared transaction has read it.
       if (!isHarmonyError(error, 'CONFLICT')) throw error
-      if (error.retryable) await new Promise<void>(resolve => void core.clock.after(heldPauseMs, resolve))
+      if (error.retryable) await pause(core.clock, heldPauseMs)
     }
   }
 }

@@ -18,6 +18,7 @@ import { captureContext } from '../../base/async-context.ts'
 import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
+import { cutOff } from '../../core-ports/cut-off.ts'
 import { aborted } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
@@ -107,13 +108,19 @@ class Call {
   /** The timer is needed while the call waits for anything but a write with its own time limit. */
   startTimer(): void {
     if (this.state === 'over') return
+    if (this.cancelTimer !== undefined) return
     const clock = timeoutClock(this.handle.core.clock)
-    this.cancelTimer ??= clock.after(Math.max(0, this.untilMs - clock.now()), () => {
+    const expire = (): void => {
       const maybeCommitted = this.state === 'sent'
       const message = maybeCommitted
         ? 'this write has no answer yet, and may still be committed; read the document before you retry'
         : 'earlier writes, a schema or the function of an update did not finish within timeoutMs; this write was not sent. Retry, or raise timeoutMs'
       this.fail(new HarmonyError('TIMEOUT', message, { maybeCommitted }))
+    }
+    this.cancelTimer = clock.after(Math.max(0, this.untilMs - clock.now()), expire, () => {
+      this.cancelTimer = undefined
+      // The core answers a write that it has got, perhaps with success.
+      if (this.state !== 'sent') this.fail(cutOff())
     })
   }
 

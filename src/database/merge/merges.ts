@@ -10,7 +10,7 @@ import { Backoff } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isLevelRefusal } from '../../base/levels.ts'
 import { isFullRoom } from '../../core-ports/full-room.ts'
-import { endsWithin } from '../../core-ports/pause.ts'
+import { endsWithin, pause } from '../../core-ports/pause.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Backend, Data, HostedMerging, MergeConflicts, Merging, StatusSnapshot } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
@@ -97,7 +97,7 @@ export class Merges {
           'the room takes no writes, so the merge is not complete. Nothing is lost: it goes on when the room has a quorum'
         throw new HarmonyError('NO_QUORUM', message)
       }
-      await new Promise<void>(resolve => void core.clock.after(retryPolicy.minMs, resolve))
+      await pause(core.clock, retryPolicy.minMs)
     }
     // Live results have shown the former state during the merge (STAGE7).
     if (core.isPeer) await untilOnScreen(core)
@@ -126,7 +126,7 @@ export class Merges {
       } catch (error) {
         // A host with an older schema answers NO_QUORUM, too, until its next release.
         if (!mayPass(error) || isHarmonyError(error, 'NO_QUORUM')) return
-        await new Promise<void>(resolve => void core.clock.after(retryPolicy.minMs, resolve))
+        await pause(core.clock, retryPolicy.minMs)
       }
     }
   }
@@ -137,7 +137,7 @@ export class Merges {
     if (statusSnapshot.cluster.merge !== 'adding' || statusSnapshot.members.length > 1) return
     const stops: Cancel[] = []
     await new Promise<void>(resolve => {
-      stops.push(this.core.clock.after(openPatienceMs, resolve))
+      stops.push(this.core.clock.after(openPatienceMs, resolve, resolve))
       // The peer may find its room meanwhile, and the rest then waits for the network.
       stops.push(this.core.subscribe(({ cluster }) => cluster.merge === 'adding' || resolve()))
       // `goOn` reports what fails.

@@ -96,6 +96,7 @@ export class ContendedKeys {
         deadlineMs: sinceMs + Math.min(waitMsMax, leftMs),
         slot: undefined,
         go: resolve,
+        onClosed: () => waiting.expire(),
         expire: () => {
           this.waiting = this.waiting.filter(one => one !== waiting)
           resolve(undefined)

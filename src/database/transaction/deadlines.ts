@@ -14,6 +14,8 @@ export interface Expiring {
   slot: number | undefined
   /** Called once if the deadline passes before `delete`. */
   expire(): void
+  /** Called in its place if the database closes first. */
+  onClosed?(): void
 }
 
 export class Deadlines {
@@ -50,7 +52,18 @@ export class Deadlines {
   private schedule(ms: number): void {
     this.cancel?.()
     this.timerMs = ms
-    this.cancel = this.clock.after(Math.max(0, ms - this.clock.now()), () => this.fire())
+    this.cancel = this.clock.after(
+      Math.max(0, ms - this.clock.now()),
+      () => this.fire(),
+      () => this.onClosed(),
+    )
+  }
+
+  private onClosed(): void {
+    for (const item of [...this.open]) {
+      this.delete(item)
+      item.onClosed?.()
+    }
   }
 
   private stopTimer(): void {

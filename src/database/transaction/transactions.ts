@@ -10,6 +10,7 @@ import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { LostConflicts, retryableConflict } from '../../core-ports/conflicts.ts'
 import { optionsOf, transactionNames } from '../../core-ports/option-names.ts'
 import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../core-ports/options.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import { deadlockPolicies } from '../../locks/lock-kinds.ts'
@@ -277,7 +278,7 @@ export class Transactions {
     if (this.pauses === 0) this.pauses = 1 + Number.parseInt(this.core.statusSnapshot().cluster.self.slice(0, 8), 16)
     const fraction = (Math.imul(++this.pauses, 0x9e3779b1) >>> 0) / 2 ** 32
     const ms = Math.min(leftMs, fraction * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt))
-    return new Promise(resolve => void this.core.clock.after(ms, resolve))
+    return pause(this.core.clock, ms)
   }
 }
 

@@ -233,8 +233,10 @@ export class Driver {
         return this.answer(effect, this.load(effect))
       case 'run':
         return this.answer(effect, this.run(effect))
-      case 'timer':
-        return void this.core.clock.after(effect.ms, () => this.dispatch({ type: 'timer', ticket: effect.ticket }))
+      case 'timer': {
+        const fire = (): void => this.dispatch({ type: 'timer', ticket: effect.ticket })
+        return void this.core.clock.after(effect.ms, fire, fire)
+      }
       case 'cleared':
       case 'outdated':
       case 'publish':

@@ -190,13 +190,15 @@ export class DirectOrder {
     const { clock } = this.host
     const leftMs = Math.max(0, write.untilMs - timeoutClock(clock).now())
     write.cancelTimer?.()
+    const release = (): void => this.release(write)
+    const admit = (): void => {
+      this.admitAhead(write)
+      write.cancelTimer = clock.after(leftMs / 4, () => this.hurry(write), release)
+    }
     // The clock of timeouts stands still during an upload, which may be that of a draft.
     write.cancelTimer = this.isOutage
-      ? timeoutClock(clock).after(leftMs, () => this.release(write))
-      : clock.after(leftMs / 4, () => {
-          this.admitAhead(write)
-          write.cancelTimer = clock.after(leftMs / 4, () => this.hurry(write))
-        })
+      ? timeoutClock(clock).after(leftMs, release, release)
+      : clock.after(leftMs / 4, admit, release)
   }
 
   /**

@@ -14,6 +14,15 @@ export async function hangs(clock: Pick<Clock, 'after'>, running: Promise<unknow
     isOver = true
   }
   running.then(end, end)
-  for (let n = 0; n < pauses.count && !isOver; n++) await new Promise<void>(resolve => clock.after(pauses.ms, resolve))
+  for (let n = 0; n < pauses.count && !isOver; n++) {
+    const isClosed = await new Promise(resolve =>
+      clock.after(
+        pauses.ms,
+        () => resolve(false),
+        () => resolve(true),
+      ),
+    )
+    if (isClosed) return false
+  }
   return !isOver
 }

@@ -10,7 +10,7 @@ type Timers = Pick<Clock, 'after'>
 export function within<T>(clock: Timers, ms: number, work: Promise<T>, failure: string): Promise<T> {
   return new Promise((resolve, reject) => {
     const late = (): void => reject(new HarmonyError('TIMEOUT', `${failure} within ${Math.round(ms)} ms`))
-    work.then(resolve, reject).finally(clock.after(ms, late))
+    work.then(resolve, reject).finally(clock.after(ms, late, late))
   })
 }
 

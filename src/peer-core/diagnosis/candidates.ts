@@ -71,7 +71,7 @@ function gather({ transport, clock, random }: Platform, wanted: readonly string[
         for (const side of sides.splice(0)) side.close()
       })
     }
-    const cancel = clock.after(gatherMsMax, finish)
+    const cancel = clock.after(gatherMsMax, finish, finish)
     const eventsFor = (other: number): ConnectionEvents => ({
       onIntroduction(message) {
         if (typeof message.candidate !== 'string') return clock.soon(() => sides[other]?.introduce(message))

@@ -10,6 +10,7 @@ import { randomBytes } from '../../base/random.ts'
 import { Links } from '../../cluster/links.ts'
 import type { Peer } from '../../cluster/peer.ts'
 import { explainLostVote, wayOut } from '../../cluster/refusals.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { CoreJoin } from '../../core-ports/ports.ts'
 import { makeIdentity } from '../../mesh/identity.ts'
 import type { Platform, Rendezvous } from '../../platform.ts'
@@ -152,6 +153,6 @@ async function whileConnecting({ clock }: Platform, links: Links, isEarly: () =>
     const isDecided =
       links.linking() === 'none' && all.every(({ state, medium }) => state !== 'linked' || medium !== undefined)
     if ((isDecided && !isEarly()) || clock.now() - startMs >= limitMs) return
-    await new Promise<void>(resolve => void clock.after(lookEveryMs, resolve))
+    await pause(clock, lookEveryMs)
   }
 }

@@ -215,7 +215,7 @@ export class Staging {
     this.stall = { from, cancel: this.host.core.clock.after(stalledMs, () => void this.queue.run(expire)) }
   }
 
-  stopTiming(): void {
+  private stopTiming(): void {
     this.stall?.cancel()
     this.stall = undefined
   }

@@ -10,6 +10,8 @@
  * WHOLE3  Internal work never waits (`app-calls.ts`). So an import can be finished in any state.
  * WHOLE4  The row is looked up once for each version of the state, not once for each read.
  */
+
+import { databaseClosed } from '../../base/errors.ts'
 import { type Timestamp, timestamp } from '../../base/ids.ts'
 import type { DataClients } from '../../cluster/spaces/space-clients.ts'
 import { importRow, underReplacement } from '../../core-ports/backup-rows.ts'
@@ -146,10 +148,11 @@ export class ReadableState {
     const clock = this.host.clock()
     const untilMs = clock.now() + timeoutMs
     return new Promise((resolve, reject) => {
-      const cancel = clock.after(Math.max(0, timeoutMs), () => {
+      const expire = (): void => {
         queue.delete(wake)
         reject(underReplacement())
-      })
+      }
+      const cancel = clock.after(Math.max(0, timeoutMs), expire, () => reject(databaseClosed()))
       const wake = (): void => {
         cancel()
         const leftMs = untilMs - clock.now()

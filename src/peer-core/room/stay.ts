@@ -11,7 +11,7 @@
  * INVITE7  A device with nothing yet (`holding.ts`) commits and confirms nothing alone, from the
  *       call of `join` on. Only a join with `merge` lets it: its writes then come along.
  */
-import { HarmonyError } from '../../base/errors.ts'
+import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { decodeHome, type KnownHome, roomHash } from '../../cluster/life/home.ts'
 import type { Decision } from '../../cluster/life/machine.ts'
@@ -19,6 +19,7 @@ import { notAdmitted } from '../../cluster/life/messages.ts'
 import { admissionMsMax, linkingMsMax, waitMs } from '../../cluster/life/timing.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
 import { lostVoteError } from '../../cluster/refusals.ts'
+import { pause } from '../../core-ports/pause.ts'
 import type { CoreJoin } from '../../core-ports/ports.ts'
 import type { Cancel, Platform } from '../../platform.ts'
 import { isIn } from './machine.ts'
@@ -162,7 +163,7 @@ export class Stays {
       const limitMs = linking !== 'none' ? linkingMsMax[linking] : isCutOff || isSettled ? 0 : waitMs.discovery
       // A member must not lose its room over this wait.
       if (clock.now() - startMs >= Math.min(limitMs, timeoutMs / 2 - lookEveryMs)) return
-      await new Promise<void>(resolve => void clock.after(lookEveryMs, resolve))
+      await pause(clock, lookEveryMs)
     }
   }
 
@@ -226,9 +227,8 @@ export class Stays {
       // A download on a slow line may take much longer.
       const awaitData = (): void => {
         const { received } = life.peer
-        cancel = platform.clock.after(admissionMsMax, () =>
-          life.peer.received === received ? end(notAdmitted()) : awaitData(),
-        )
+        const check = (): void => (life.peer.received === received ? end(notAdmitted()) : awaitData())
+        cancel = platform.clock.after(admissionMsMax, check, () => end(databaseClosed()))
       }
       awaitData()
       this.waiting.add(look)

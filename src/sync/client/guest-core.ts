@@ -5,6 +5,7 @@
 
 import type { DatabaseEvent, HostedOptions, Who } from '../../api/types.ts'
 import type { HarmonyError } from '../../base/errors.ts'
+import { ClosableClock } from '../../core-ports/closable-clock.ts'
 import type { Backend, CoreContext, CoreWrite, CoreWritten, HostCalls, StatusSnapshot } from '../../core-ports/ports.ts'
 import { withTimeouts } from '../../core-ports/timeout-clock.ts'
 import { inOrder } from '../../database/blob-writes.ts'
@@ -66,6 +67,7 @@ export class GuestCore implements Backend {
   }
   readonly merging: MemberMerging
   private readonly options: GuestCoreOptions
+  private readonly ownClock: ClosableClock
   private readonly link: HostLink
   private readonly host: HostSource
   private readonly replicaDriver: ReplicaDriver
@@ -78,12 +80,14 @@ export class GuestCore implements Backend {
   private presenceSession: GuestPresence | undefined
 
   constructor(options: GuestCoreOptions) {
-    const { clock, device } = options
+    const { device } = options
+    const clock = new ClosableClock(options.clock)
+    this.ownClock = clock
     const { subscribers, onError } = this
-    this.options = options
+    this.options = { ...options, clock }
     this.visitor = options.visitor.id
     this.address = options.address.url
-    const link: HostLink = new HostLink(options, {
+    const link: HostLink = new HostLink(this.options, {
       onChange: () => this.replicaDriver.refresh(),
       onOnline: ({ rights, id }, former) => {
         this.host.seeRights(rights)
@@ -261,7 +265,7 @@ export class GuestCore implements Backend {
 
   close(): Promise<void> {
     this.link.close()
-    return this.replicaDriver.close()
+    return this.replicaDriver.close().finally(() => this.ownClock.close())
   }
 
   private onChange(): void {

@@ -1,4 +1,6 @@
 /** Callers who wait until a condition holds. Their owner says when it may have changed. */
+
+import { databaseClosed } from '../../base/errors.ts'
 import type { Clock } from '../../platform.ts'
 
 interface Waiter {
@@ -25,7 +27,11 @@ export class Waiters {
         else reject(error)
       }
       const waiter = { isDone, end }
-      const cancel = this.clock.after(Math.max(0, timeoutMs), () => end(late()))
+      const cancel = this.clock.after(
+        Math.max(0, timeoutMs),
+        () => end(late()),
+        () => end(databaseClosed()),
+      )
       this.waiting.add(waiter)
     })
   }

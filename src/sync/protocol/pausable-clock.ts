@@ -24,15 +24,16 @@ export class PausableClock {
     return nowMs - this.pausedMs(nowMs)
   }
 
-  after(delayMs: number, run: () => void): Cancel {
+  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel {
     const dueMs = this.now() + delayMs
     const wait = (ms: number): Cancel => {
       const before = this.pausedMs()
-      return this.clock.after(ms, () => {
+      const look = (): void => {
         const leftMs = dueMs - this.now()
         if (leftMs <= 0 || this.pausedMs() === before) run()
         else cancel = wait(Math.max(leftMs, recheckMs))
-      })
+      }
+      return this.clock.after(ms, look, onClosed)
     }
     let cancel = wait(delayMs)
     return () => cancel()

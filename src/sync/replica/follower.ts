@@ -259,7 +259,7 @@ export class Follower {
   private pause(ms: number): Promise<void> {
     if (this.isOver) return Promise.resolve()
     return new Promise(resolve => {
-      const cancel = this.stored.local.clock.after(ms, resolve)
+      const cancel = this.stored.local.clock.after(ms, resolve, resolve)
       this.endPause = () => {
         cancel()
         resolve()

@@ -5,7 +5,7 @@
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Transaction, Who } from '../../api/types.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { AuthorFields } from '../../collections/drafted/author-fields.ts'
 import { unknownToHost } from '../../collections/revision/revision.ts'
 import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
@@ -126,7 +126,7 @@ export class GuestCalls {
       this.slow.delete(draft)
       return result
     } catch (error) {
-      if (hasEnded) throw error
+      if (hasEnded || isHarmonyError(error, 'CLOSED')) throw error
       this.host.report(error)
       // After the rollback, the function's database calls fail. If it hangs on something else, or
       // is always slow, all drafts behind this one would wait too.

@@ -24,6 +24,7 @@ import type { Identity } from '../../mesh/types.ts'
 import { encodeHostMessage } from '../protocol/answers.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import { HostDocuments } from '../rules/host-documents.ts'
+import { clockOfRules } from '../rules/in-time.ts'
 import { type GuestLimits, localLimitsOf } from '../rules/limits.ts'
 import { ReadRule } from '../rules/read-rule.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
@@ -143,7 +144,7 @@ export class GuestHost implements OpenRoom {
     assertKeepMutators(this.documents?.definitions ?? [], rules.calls)
     this.db = db
     const inForce = { version: rules.version, hash: gateway.rulesHash }
-    const ofRules = { rules, limits, documents: this.documents, clock: core.clock, report }
+    const ofRules = { rules, limits, documents: this.documents, clock: clockOfRules(core.clock), report }
     const collectionsIn = (state: Reader): object =>
       spaceRefOf(db)
         .documents?.()
@@ -154,6 +155,7 @@ export class GuestHost implements OpenRoom {
     const staged = new StagedParts({ core, report, limits: gateway.memberLimits, freeBytes: options.freeBytes })
     this.host = {
       ...ofRules,
+      clock: core.clock,
       db,
       core,
       watches: new SharedWatches(core, options.commitBudget),

@@ -65,11 +65,12 @@ export class GuestQueue {
       add: job => this.add(job, tenant),
       together: () =>
         (gathering ??= new Promise(resolve => {
-          this.clock.after(gatherMs, () => {
+          const end = (): void => {
             gathering = undefined
             // Not behind the jobs of the first caller, because other users wait for it, too.
             this.add(resolve)
-          })
+          }
+          this.clock.after(gatherMs, end, end)
         })),
       get paceMs() {
         return queue.paceMs
@@ -94,9 +95,10 @@ export class GuestQueue {
     const tookMs = nowMs - beganMs
     this.count(tookMs, nowMs)
     // Also if nothing is left: jobs of the same turn share its time.
+    const goOn = (): void => this.work()
     if (done === 0) this.isWorking = false
-    else if (waiting.total > 0 && tookMs >= 1) clock.after(tookMs, () => this.work())
-    else this.nextTurn(() => this.work())
+    else if (waiting.total > 0 && tookMs >= 1) clock.after(tookMs, goOn, goOn)
+    else this.nextTurn(goOn)
   }
 
   private count(tookMs: number, nowMs: number): void {

@@ -27,6 +27,7 @@ export class Held<T> {
     this.host.memory.add(bytes - this.bytes)
     this.value = value
     this.bytes = bytes
-    this.cancel = value === undefined ? undefined : this.host.clock.after(2 * writeBase.ms, () => this.set(undefined))
+    const drop = (): void => this.set(undefined)
+    this.cancel = value === undefined ? undefined : this.host.clock.after(2 * writeBase.ms, drop, drop)
   }
 }

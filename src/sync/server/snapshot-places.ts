@@ -28,10 +28,11 @@ export class SnapshotPlaces {
     const refusal = overLimit('snapshots', `a guest has at most ${snapshots} snapshots at a time`)
     if (this.waiting.size >= requestsBurst) throw refusal
     await new Promise<void>((resolve, reject) => {
-      const cancel = timeouts.after(waitMs, () => {
+      const refuse = (): void => {
         this.waiting.delete(grant)
         reject(refusal)
-      })
+      }
+      const cancel = timeouts.after(waitMs, refuse, refuse)
       const grant = (): void => {
         cancel()
         this.waiting.delete(grant)

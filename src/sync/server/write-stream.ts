@@ -198,7 +198,7 @@ export class WriteStream implements Backlog {
         this.sleeper = undefined
         resolve()
       }
-      const cancel = this.host.clock.after(ms, wake)
+      const cancel = this.host.clock.after(ms, wake, wake)
       this.sleeper = { isDue, wake }
     })
   }

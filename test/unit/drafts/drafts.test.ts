@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { createMemoryDirectory } from '../../../platform/memory/directory.ts'
 import { open } from '../../../platform/node/entry.ts'
@@ -111,6 +111,7 @@ describe('db.mutate', () => {
 
   it('cannot be withdrawn after a restart if it was sent without an answer', async () => {
     const core = new MemoryCore()
+    onTestFinished(() => core.close())
     const directory = createMemoryDirectory()
     const changed = (changes: Partial<Core>): Core =>
       new Proxy<Core>(core, {

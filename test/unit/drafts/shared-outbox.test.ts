@@ -71,6 +71,8 @@ async function profile(core = new MemoryCore()) {
     { key, onEvent, wrap = own => own }: Tab = {},
   ): Promise<Database<object, M>> => {
     const db = createDatabase<object, M>(core)
+    // A tab that waits for its turn sets one timer after the other.
+    onTestFinished(() => db.close())
     const plain = wrap(outboxOfTab())
     const outbox = key === undefined ? plain : new EncryptedOutbox(plain, key)
     await openDrafts(db, { core, outbox, mutators, random: nodeRandom, onEvent })

@@ -46,11 +46,12 @@ export class Admissions {
       this.budget.spend(nowMs, 1)
       return admit()
     }
-    const cancel = clock.after(waitMs, () => {
+    const expire = (): void => {
       // After a stall of the process, this timer may run before that of the refill.
       this.grant()
       if (waiting.delete(demand)) refuse(refusal())
-    })
+    }
+    const cancel = clock.after(waitMs, expire, expire)
     const demand = waiting.add(tenant, () => {
       cancel()
       admit()

@@ -28,11 +28,12 @@ export class FairSemaphore {
   run<T>(tenant: Tenant, work: () => Promise<T>, amount = 1): Promise<T> {
     if (this.waiting.total === 0 && this.isEligible(tenant) && this.fits(amount)) return this.hold(tenant, work, amount)
     return new Promise((resolve, reject) => {
-      const cancel = this.clock.after(waitMs, () => {
+      const refuse = (): void => {
         this.waiting.delete(demand)
         reject(this.refusal())
         this.grant()
-      })
+      }
+      const cancel = this.clock.after(waitMs, refuse, refuse)
       const begin = (): void => {
         cancel()
         resolve(this.hold(tenant, work, amount))
