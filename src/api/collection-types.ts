@@ -53,8 +53,9 @@ export type IndexDefinition<T> =
 /** The argument of `collection`. */
 export interface CollectionOptions<S extends StandardSchemaV1, K, I, R, D = NoNames, Migrated = Input<S>> {
   /**
-   * Any schema with the Standard Schema interface (zod, valibot, arktype). Documents are validated
-   * before they are written, never when they are read.
+   * A schema of zod 3 or 4, valibot 1 or ArkType 3. Other Standard Schemas lose some checks: see
+   * docs/reference/collections.md#validators. Documents are validated before they are written,
+   * never when they are read.
    */
   readonly schema: S
   /** The field with the id. */

@@ -53,7 +53,7 @@ const legacy: Policy = {
     tellsOfSystem(error, reason) ? new RuleCrash(`${what} has failed`, error) : undefined,
   dropsResult: () => false,
   notice:
-    'these rules lack strict: true, so a forgotten check can open data; docs/reference/older-apps.md says how to switch',
+    'these rules lack strict: true, so the host checks fewer claims, lookups and batches; docs/reference/older-apps.md says how to switch',
 }
 
 const strict: Policy = {

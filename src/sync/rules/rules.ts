@@ -119,7 +119,10 @@ export interface Login {
 export interface Rules {
   /** A positive whole number. Increase it with each change of the rules. */
   readonly version: number
-  /** What you forget then ends in an error, and never in access. Set it in each new app. */
+  /**
+   * Requires `access` and each call's `args`, validates claims, and refuses `undefined`
+   * conditions. It cannot notice a check that your code lacks. Set it in each new app.
+   */
   readonly strict?: boolean
   /** The schema of `who.claims`. A token that does not fit is refused. Only with `strict`. */
   readonly claims?: StandardSchemaV1

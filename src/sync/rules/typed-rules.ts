@@ -315,7 +315,10 @@ export type DefineRules = <
   rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
     readonly [Name in Given]?: unknown
   } & {
-    /** What you forget then ends in an error, and never in access. Set it in each new app. */
+    /**
+     * Requires `access` and each call's `args`, validates claims, and refuses `undefined`
+     * conditions. It cannot notice a check that your code lacks. Set it in each new app.
+     */
     readonly strict?: Unless<Forgotten<Known<Strict>, Known<Given>, Known<F>>, Strict>
     /** The schema of `who.claims`. A token that does not fit is refused. Only with `strict`. */
     readonly claims?: StandardSchemaV1<unknown, Claims>
