@@ -51,6 +51,7 @@ export interface HostCoreOptions {
   readonly sleepAfterMs?: number | undefined
   /** Receives background errors. Must not throw. */
   readonly report: (error: unknown, room: string | undefined) => void
+  readonly print?: RulesHost['print']
   /** Default: this host is alone. The registry is not open yet. */
   readonly cell?: ((host: HostCore) => Cell) | undefined
   readonly backup?: BackupSettings | undefined
@@ -342,6 +343,10 @@ export class HostCore implements RoomsHost {
 
   report(error: unknown, room?: string): void {
     this.options.report(error, room)
+  }
+
+  print(warning: string): void {
+    this.options.print?.(warning)
   }
 
   countCorruption(): void {

@@ -144,6 +144,7 @@ export class RoomGuests {
       mayShareCommits: () => room.limits.writesPerSecond === Number.POSITIVE_INFINITY,
       secret,
       report,
+      print: warning => this.host.print(warning),
     })
     let done = (): void => {}
     const started = new Promise<void>(resolve => {

@@ -215,12 +215,12 @@ export async function createHost(options: HostOptions): Promise<Host> {
   if (fewFiles !== undefined) report(fewFiles, undefined)
 
   const notice = given.rules && policyOf(rules).notice
-  if (notice !== undefined) console.warn(`harmonydb host: ${notice}`)
-  for (const message of migrationWarnings(definitions)) console.warn(`harmonydb host: ${message}`)
+  if (notice !== undefined) printWarning(notice)
+  for (const message of migrationWarnings(definitions)) printWarning(message)
   for (const { message, isLikelyMistake } of memberWarnings(rules)) {
     // Apps raise alarms in `onError`, and permissive rules may be intentional.
     if (isLikelyMistake) report(new Error(message), undefined)
-    else console.warn(`harmonydb host: ${message}`)
+    else printWarning(message)
   }
 
   const keepAlive = new KeepAlive()
@@ -233,6 +233,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
     roomLimits,
     sleepAfterMs,
     report,
+    print: printWarning,
     backup,
     services: host => [roomTimers(host, () => new AbortController())],
     cell: addresses && (host => new CellOfThree(host, { addresses, dial: dialHost })),
@@ -279,6 +280,8 @@ export async function createHost(options: HostOptions): Promise<Host> {
   cores.set(host, core)
   return Object.defineProperty(host, inspect.custom, { value: () => `Host ${inspect(dir)}` })
 }
+
+export const printWarning = (warning: string): void => console.warn(`harmonydb host: ${warning}`)
 
 export function reportTo(onError: HostOptions['onError']): (error: unknown, room: string | undefined) => void {
   if (onError !== undefined && typeof onError !== 'function')

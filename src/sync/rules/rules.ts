@@ -207,6 +207,8 @@ export interface RulesHost {
   readonly clock: Pick<Clock, 'now' | 'after'>
   /** Tells the operator what a guest is not told. */
   readonly report: (error: unknown) => void
+  /** Prints on the operator's console. Unlike a report, it raises no alarm in `onError`. */
+  readonly print?: ((warning: string) => void) | undefined
 }
 
 const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {

@@ -80,6 +80,8 @@ export interface GuestRoomOptions {
   readonly secret: string
   /** Receives what guests are not told: errors of rules, and of the database. */
   readonly report: (error: unknown) => void
+  /** As `RulesHost.print`. */
+  readonly print?: ((warning: string) => void) | undefined
 }
 
 /** For the only room of a process, which has a gateway of its own. */
@@ -115,7 +117,7 @@ export class GuestHost implements OpenRoom {
 
   /** @throws VALIDATION */
   constructor(options: GuestHostOptions | (GuestRoomOptions & { readonly gateway: GuestGateway })) {
-    const { db, core, room, secret, report } = options
+    const { db, core, room, secret, report, print } = options
     if (!isGeneratedSecret(secret)) {
       throw invalid(
         'a room with guests needs a generated secret (generateSecret): with a pass phrase, every visitor could try out guesses',
@@ -144,7 +146,7 @@ export class GuestHost implements OpenRoom {
     assertKeepMutators(this.documents?.definitions ?? [], rules.calls)
     this.db = db
     const inForce = { version: rules.version, hash: gateway.rulesHash }
-    const ofRules = { rules, limits, documents: this.documents, clock: clockOfRules(core.clock), report }
+    const ofRules = { rules, limits, documents: this.documents, clock: clockOfRules(core.clock), report, print }
     const collectionsIn = (state: Reader): object =>
       spaceRefOf(db)
         .documents?.()

@@ -25,7 +25,7 @@ import { checkedRules, type Rules } from '../../../../src/sync/rules/rules.ts'
 import { draftsInMemory } from '../../guests/open.ts'
 import { cacheBytesOf, nodeRandom } from '../../host.ts'
 import { KeepAlive } from '../../keep-alive.ts'
-import { platformOn, reportTo } from '../create-host.ts'
+import { platformOn, printWarning, reportTo } from '../create-host.ts'
 import { advance } from './advance.ts'
 import { Crashes, isBug } from './crashes.ts'
 import { memoryDisk } from './memory-disk.ts'
@@ -99,6 +99,7 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
       keys: [secretFrom(nodeRandom)],
       rules: rulesUnderTest(rules, clock, crash => isStrict && crashes.all.push(crash)),
       report: (error, room) => (isStrict && isBug(policy, error) ? crashes.add(error) : report(error, room)),
+      print: printWarning,
       services: host => [roomTimers(host, () => new AbortController())],
     }),
   )

@@ -3,10 +3,14 @@ import type { Who } from '../../../api/types.ts'
 import { pause } from '../../../core-ports/pause.ts'
 import type { CoreTransaction } from '../../../database/transaction/transaction.ts'
 import type { CallRun } from '../call-run.ts'
+import { printOnce } from '../warn-once.ts'
 import { guardedCall } from './call-guard.ts'
 import { startOfCallSite } from './call-site.ts'
 import type { GuardHost } from './claim-guard.ts'
 import type { Lookups } from './lookups.ts'
+
+const furtherRunOf = (what: string): string =>
+  `${what} runs once more when it has read a claim that is null or '', and looks that value up. That run throws at the lookup, so its catch and finally blocks run even if the call succeeds. Put outside effects into an action, or switch to strict: true; see docs/reference/older-apps.md#further-runs-of-a-call`
 
 /** @throws As `guardedCall`. */
 export function runGuardedCall(host: GuardHost, who: Who, call: CallRun): Promise<unknown> {
@@ -18,6 +22,8 @@ export function runGuardedCall(host: GuardHost, who: Who, call: CallRun): Promis
   }
   const again = async (caller: Who, lookups: Lookups): Promise<void> => {
     tx.assertOpen()
+    // The warning comes first, because an unhandled rejection in the run can end the process.
+    printOnce(host, furtherRunOf(what))
     await dryRun(async other => {
       other.reads.startBeside(tx.reads)
       // It would wait for the locks of the first run.
