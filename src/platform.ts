@@ -202,6 +202,12 @@ export interface Slots {
 export type Cancel = () => void
 
 /**
+ * See CLOCK5. `outlasts` keeps the timer. That is for the deadline of the app's own function, which
+ * a close does not stop, and whose call must settle neither sooner nor never.
+ */
+export type OnClosed = (() => void) | 'outlasts'
+
+/**
  * CLOCK1  `now` never goes back within one process; its origin is arbitrary. Milliseconds, with
  *       fractions.
  * CLOCK2  `wall` is the platform's estimate of the milliseconds since 1970: it may jump. For
@@ -217,7 +223,7 @@ export type Cancel = () => void
 export interface Clock {
   now(): number
   wall(): number
-  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel
+  after(delayMs: number, run: () => void, onClosed?: OnClosed): Cancel
   soon(run: () => void): void
 }
 

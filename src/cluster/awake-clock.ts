@@ -4,7 +4,7 @@
  * so no call must fail for want of time. Leases and elections use the host's clock: for the other
  * peers the time has passed.
  */
-import type { Cancel, Clock } from '../platform.ts'
+import type { Cancel, Clock, OnClosed } from '../platform.ts'
 
 /** Peers read the clock at each tick, so a longer gap means that the process did not run. */
 const gapMsMax = 500
@@ -40,7 +40,7 @@ export class AwakeClock implements Clock {
     return this.host.wall()
   }
 
-  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel {
+  after(delayMs: number, run: () => void, onClosed?: OnClosed): Cancel {
     const untilMs = this.now() + delayMs
     let cancel: Cancel
     const look = (): void => {

@@ -4,7 +4,6 @@ import type { Collection, DocumentWriteOptions, QueryWriteOptions, WrittenDocume
 import type { Live, ReadOptions } from '../api/types.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
-import { handledIfCutOff } from '../core-ports/cut-off.ts'
 import { documentWriteNames, optionsOf } from '../core-ports/option-names.ts'
 import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../core-ports/options.ts'
 import type { CoreReadOptions } from '../core-ports/ports.ts'
@@ -176,8 +175,8 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
   }
 
   /** @throws As `Database.delete`. */
-  delete(id: unknown, options?: DocumentWriteOptions): Promise<void> {
-    return handledIfCutOff(this.enqueue(options, () => deleteOf(this.definition, id)).then(() => {}))
+  async delete(id: unknown, options?: DocumentWriteOptions): Promise<void> {
+    await this.write(options, () => deleteOf(this.definition, id))
   }
 
   /** @throws As `find`, `update` and `Database.transaction`. */
@@ -340,14 +339,7 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
     return hasStored ? read() : found
   }
 
-  private write<T extends Written | Written[]>(
-    options: DocumentWriteOptions | undefined,
-    editOf: (defaults: DefaultsIn | undefined) => Soon<Edit | ManyEdits>,
-  ): Promise<T> {
-    return handledIfCutOff(this.enqueue(options, editOf))
-  }
-
-  private async enqueue<T extends Written | Written[]>(
+  private async write<T extends Written | Written[]>(
     options: DocumentWriteOptions | undefined,
     editOf: (defaults: DefaultsIn | undefined) => Soon<Edit | ManyEdits>,
   ): Promise<T> {

@@ -1,5 +1,5 @@
-/** The clock of one core or host, which no timer outlives (CLOCK5). */
-import type { Cancel, Clock } from '../platform.ts'
+/** The clock of one core or host, whose timers end with it (CLOCK5). */
+import type { Cancel, Clock, OnClosed } from '../platform.ts'
 
 /**
  * Waits on a closed clock take no time, so a retry loop that ignores CLOSED would block the thread.
@@ -33,7 +33,8 @@ export class ClosableClock implements Clock {
     this.host.soon(run)
   }
 
-  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel {
+  after(delayMs: number, run: () => void, onClosed?: OnClosed): Cancel {
+    if (onClosed === 'outlasts') return this.host.after(delayMs, run, onClosed)
     const { state, timers } = this
     if (state !== 'open' && (onClosed === undefined || ++state.lateWaits > lateWaitsMax)) return () => {}
     const timer: Timer = { cancel: undefined, onClosed }

@@ -37,7 +37,6 @@ import { isDeletion } from '../base/deleted.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { giveBackCopy } from '../base/spare-memory.ts'
 import { checkOf } from '../core-ports/conflicts.ts'
-import { handledIfCutOff } from '../core-ports/cut-off.ts'
 import { encodeKey, encodeKeyBriefly } from '../core-ports/encoding/key.ts'
 import { decodeValue } from '../core-ports/encoding/value-decode.ts'
 import { encodeWithGaps, lentBytesMin } from '../core-ports/encoding/value-encode.ts'
@@ -249,11 +248,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    * @throws What `fn` throws; CONFLICT (after the last attempt), TIMEOUT (even if `fn` does not
    *   return), ABORTED, TOO_LARGE, VALIDATION, and as `put`.
    */
-  transaction<T>(fn: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions): Promise<T> {
-    return handledIfCutOff(this.transact(fn, options))
-  }
-
-  private async transact<T>(fn: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions): Promise<T> {
+  async transaction<T>(fn: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions): Promise<T> {
     this.assertOpen()
     return this.transactions.run(fn, options)
   }

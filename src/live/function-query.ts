@@ -4,7 +4,7 @@
  * L3  The ranges that a function reads are recorded. A commit in one of them runs it again.
  */
 
-import { databaseClosed, HarmonyError } from '../base/errors.ts'
+import { HarmonyError } from '../base/errors.ts'
 import { timeoutMsDefault } from '../core-ports/options.ts'
 import type { CoreSnapshot } from '../core-ports/ports.ts'
 import { RangeSet } from '../core-ports/range-set.ts'
@@ -79,18 +79,17 @@ export class FunctionQuery implements LiveQuery {
   private outcomeOf(state: RecordedState, run: () => unknown): Promise<Outcome> {
     return new Promise(resolve => {
       const clock = timeoutClock(this.host.core.clock)
-      const onClosed = (): void => resolve({ error: databaseClosed() })
       const expire = (): void => {
         // The reads of a guest wait for its limits, and have their own timeouts.
         if (state.unanswered > 0 && this.host.core.statusSnapshot().cluster.guest !== undefined) {
-          cancel = clock.after(timeoutMsDefault, expire, onClosed)
+          cancel = clock.after(timeoutMsDefault, expire, 'outlasts')
           return
         }
         const message = `a live function has not returned after ${timeoutMsDefault / 1000} s; read less, or await nothing else in it`
         // If the function waits for anything but reads, another run would hold up the page again.
         resolve({ error: new HarmonyError('TIMEOUT', message, { retryable: state.unanswered > 0 }) })
       }
-      let cancel = clock.after(timeoutMsDefault, expire, onClosed)
+      let cancel = clock.after(timeoutMsDefault, expire, 'outlasts')
       const end = (outcome: Outcome): void => {
         cancel()
         resolve(outcome)

@@ -18,7 +18,6 @@ import { captureContext } from '../../base/async-context.ts'
 import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { cutOff } from '../../core-ports/cut-off.ts'
 import { aborted } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
@@ -108,7 +107,6 @@ class Call {
   /** The timer is needed while the call waits for anything but a write with its own time limit. */
   startTimer(): void {
     if (this.state === 'over') return
-    if (this.cancelTimer !== undefined) return
     const clock = timeoutClock(this.handle.core.clock)
     const expire = (): void => {
       const maybeCommitted = this.state === 'sent'
@@ -117,11 +115,7 @@ class Call {
         : 'earlier writes, a schema or the function of an update did not finish within timeoutMs; this write was not sent. Retry, or raise timeoutMs'
       this.fail(new HarmonyError('TIMEOUT', message, { maybeCommitted }))
     }
-    this.cancelTimer = clock.after(Math.max(0, this.untilMs - clock.now()), expire, () => {
-      this.cancelTimer = undefined
-      // The core answers a write that it has got, perhaps with success.
-      if (this.state !== 'sent') this.fail(cutOff())
-    })
+    this.cancelTimer ??= clock.after(Math.max(0, this.untilMs - clock.now()), expire, 'outlasts')
   }
 
   stopTimer(): void {

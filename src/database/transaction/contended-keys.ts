@@ -96,7 +96,7 @@ export class ContendedKeys {
         deadlineMs: sinceMs + Math.min(waitMsMax, leftMs),
         slot: undefined,
         go: resolve,
-        onClosed: () => waiting.expire(),
+        isAwaited: true,
         expire: () => {
           this.waiting = this.waiting.filter(one => one !== waiting)
           resolve(undefined)

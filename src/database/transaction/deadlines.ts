@@ -5,7 +5,7 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import type { Cancel, Clock } from '../../platform.ts'
+import type { Cancel, Clock, OnClosed } from '../../platform.ts'
 
 export interface Expiring {
   /** In the time of `clock.now`. */
@@ -14,8 +14,8 @@ export interface Expiring {
   slot: number | undefined
   /** Called once if the deadline passes before `delete`. */
   expire(): void
-  /** Called in its place if the database closes first. */
-  onClosed?(): void
+  /** A call waits for it, so it also expires after the database has closed. */
+  readonly isAwaited?: boolean
 }
 
 export class Deadlines {
@@ -49,21 +49,15 @@ export class Deadlines {
     if (this.open.length === 0) this.stopTimer()
   }
 
-  private schedule(ms: number): void {
+  private schedule(ms: number, onClosed: OnClosed = () => this.onClosed()): void {
     this.cancel?.()
     this.timerMs = ms
-    this.cancel = this.clock.after(
-      Math.max(0, ms - this.clock.now()),
-      () => this.fire(),
-      () => this.onClosed(),
-    )
+    this.cancel = this.clock.after(Math.max(0, ms - this.clock.now()), () => this.fire(), onClosed)
   }
 
   private onClosed(): void {
-    for (const item of [...this.open]) {
-      this.delete(item)
-      item.onClosed?.()
-    }
+    for (const item of [...this.open]) if (item.isAwaited !== true) this.delete(item)
+    if (this.open.length > 0) this.schedule(this.timerMs, 'outlasts')
   }
 
   private stopTimer(): void {

@@ -1,5 +1,5 @@
 /** The clock for the timeouts of a connection. It stands still while a transfer makes progress. */
-import type { Cancel, Clock } from '../../platform.ts'
+import type { Cancel, Clock, OnClosed } from '../../platform.ts'
 
 /** During a pause, a timer that is nearly due is checked no more often than this. */
 const recheckMs = 100
@@ -24,7 +24,7 @@ export class PausableClock {
     return nowMs - this.pausedMs(nowMs)
   }
 
-  after(delayMs: number, run: () => void, onClosed?: () => void): Cancel {
+  after(delayMs: number, run: () => void, onClosed?: OnClosed): Cancel {
     const dueMs = this.now() + delayMs
     const wait = (ms: number): Cancel => {
       const before = this.pausedMs()

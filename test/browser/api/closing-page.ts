@@ -15,9 +15,7 @@ export async function use(): Promise<void> {
   await db.live(['lamp'], reader => reader.get('lamp')).ready
 }
 
-/** Returns how a transaction ends whose function never returns. */
+/** Returns how a transaction ends whose function outlasts `close`. */
 export async function close(): Promise<string> {
-  const code = codeOf(db.transaction(() => new Promise(() => {})))
-  await db.close()
-  return code
+  return codeOf(db.transaction(tx => db.close().then(() => tx.put('lamp', 2))))
 }

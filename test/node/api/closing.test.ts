@@ -78,13 +78,14 @@ async function closeAmid(db: Notes, calls: Record<string, Promise<unknown>>): Pr
 async function useAndClose(db: Notes): Promise<void> {
   await use(db)
   await db.draft.notes.update(1, { text: 'b' }).committed
+  await db.begin()
   const codes = await closeAmid(db, {
-    transaction: db.transaction(never),
-    update: db.collections.notes.update(1, never as never),
-    live: db.live(['stuck'], never).ready,
+    transaction: db.transaction(async tx => {
+      for (;;) await Promise.all([tx.get(['quiet']), nextTurn()])
+    }),
     watch: db.watch({ prefix: ['quiet'] }).next(),
   })
-  expect(codes).toEqual({ transaction: 'CLOSED', update: 'CLOSED', live: 'CLOSED', watch: 'CLOSED' })
+  expect(codes).toEqual({ transaction: 'CLOSED', watch: 'CLOSED' })
 }
 
 describe('no timer remains', () => {
@@ -159,18 +160,15 @@ describe('no timer remains', () => {
   })
 })
 
-it('a call whose function outlasts `close` may get its handler later', async () => {
-  const db = await open(inMemory)
-  await use(db)
-  const { notes } = db.collections
-  const calls = [
-    db.transaction(never),
-    notes.update(1, never as never),
-    notes.delete(1),
-    db.live(['stuck'], never).ready,
-  ]
-  await nextTurn()
-  await db.close()
-  await nextTurn()
-  expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => 'CLOSED'))
+it('the deadline of a function that outlasts `close` ends when it returns', async () => {
+  const timers = await timersOf(async () => {
+    const db = await open(inMemory)
+    await use(db)
+    const closed = nextTurn().then(() => db.close())
+    const slow = () => closed.then(nextTurn)
+    const { notes } = db.collections
+    await Promise.allSettled([db.transaction(slow), notes.update(1, slow as never), db.live(['slow'], slow).ready])
+    await slow()
+  })
+  await expectNone(timers)
 })
