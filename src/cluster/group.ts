@@ -78,6 +78,8 @@ export interface GroupHost {
   admits(command: Command, group: Group): boolean
   /** This replica belongs to no room yet: nothing is written or confirmed here. */
   seeks(): boolean
+  /** SERVERS2 */
+  lacksVotes(group: Group): boolean
   /** The app has left the room, so nothing more will arrive. */
   hasLeft(): boolean
   readonly isSealed: ClientsHost['isSealed']
@@ -173,7 +175,8 @@ export class Group {
       refusal: () => host.refusal(),
       seeks: () => host.seeks(),
       isSealed: () => host.isSealed(),
-      post: (session, serial, command) => this.post(session, serial, command),
+      // The leader may be a peer that declares no servers.
+      post: (session, serial, command) => (host.lacksVotes(this) ? 'later' : this.post(session, serial, command)),
       progressMs: () => this.forwarding.progressMs(),
       resendAfterMs: bytes => this.forwarding.resendAfterMs(bytes),
       graceMs: () => stretchedMs(links, links.adverts.keys(), 0),
@@ -198,7 +201,7 @@ export class Group {
       links,
       replica: () => this.replica,
       witnessProgress: () => host.witness?.deliveredFragments ?? 0,
-      refusalOf: command => host.witness?.refusalOf(command) ?? (host.admits(command, this) ? undefined : 'not-leader'),
+      refusalOf: command => host.witness?.refusalOf(command) ?? (this.admits(command) ? undefined : 'not-leader'),
       returned: (session, serial, reason) => this.clients.writes.of(session).returned(session, serial, reason),
     })
     this.comparison = new Comparison(error => host.diverged(error, 'none'))
@@ -358,6 +361,10 @@ export class Group {
   /** The replica has caught up for the first time, so it may serve local reads. */
   caughtUp(): void {
     this.localFrom ??= this.replica?.applied
+  }
+
+  private admits(command: Command): boolean {
+    return (command.type === 'dissolve' || !this.host.lacksVotes(this)) && this.host.admits(command, this)
   }
 
   /** Brings a command to the leader. */

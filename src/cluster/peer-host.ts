@@ -18,6 +18,8 @@ export interface PeerHost {
   awaitsRoom(): boolean
   /** The device has yet to get its room's data, and its join brings no writes along (INVITE7). */
   hasNothing(): boolean
+  /** The servers that a join declares, also before it has reached the life machine. */
+  expectedServers(): number | undefined
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

@@ -7,6 +7,7 @@ import { votersOf } from '../raft/configuration.ts'
 import type { Configuration } from '../raft/types.ts'
 import type { Links } from './links.ts'
 import type { Troubles } from './troubles.ts'
+import { isVacant } from './voters/voting.ts'
 
 interface Seen {
   readonly id: PeerId
@@ -24,7 +25,7 @@ export const isReachable = (links: Linked, id: PeerId): boolean =>
   links.adverts.has(id) && links.qualityOf?.(id)?.isOverdue !== true
 
 export const missingVoters = (self: PeerId, links: Linked, configuration: Configuration): readonly PeerId[] =>
-  votersOf(configuration).filter(id => id !== self && !isReachable(links, id))
+  votersOf(configuration).filter(id => id !== self && !isVacant(id) && !isReachable(links, id))
 
 /** Says which voters are missing, and what brings them back. */
 export function noQuorumError({ id: self, links, configuration, maybeCommitted }: Seen, lost?: LostVote): HarmonyError {
@@ -32,8 +33,9 @@ export function noQuorumError({ id: self, links, configuration, maybeCommitted }
   const { troubles } = links
   const voters = votersOf(configuration)
   const missing = missingVoters(self, links, configuration)
+  const vacant = voters.filter(isVacant).length
   // A majority can be reached, but not the leader.
-  const isMinority = missing.length > 0 && missing.length < voters.length / 2
+  const isMinority = missing.length > 0 && missing.length + vacant < voters.length / 2
   const servers = missing.filter(id => links.about(id)?.server === true)
   const names = missing.slice(0, 3).join(', ')
   const why =
@@ -54,7 +56,8 @@ export function noQuorumError({ id: self, links, configuration, maybeCommitted }
     if (isMinority || missing.length === 0) return 'Try again when this peer has reached a leader'
     return `Writes need a majority of the voters online. ${wayOut}`
   }
-  const message = `${isOffline ? `${offlineReason}: ` : ''}${why}. ${how()}. Reads with consistency 'local' still answer`
+  const unfilled = vacant === 0 ? '' : `, and ${vacant} of ${voters.length} servers must still be replaced`
+  const message = `${isOffline ? `${offlineReason}: ` : ''}${why}${unfilled}. ${how()}. Reads with consistency 'local' still answer`
   return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
 }
 

@@ -477,11 +477,15 @@ export class Clients {
 
   /** Fails all waiting operations; `maybeCommitted` is true for writes that left this peer. */
   failAll(why: (maybeCommitted: boolean) => HarmonyError): void {
-    this.uploads.failAll(why)
-    for (const writes of this.writes.all) writes.failAll(why)
+    this.failWrites(why)
     this.reads.failAll(() => why(false))
     this.guarded.failAll(() => why(false))
     this.locks.failAll(why(false))
+  }
+
+  failWrites(why: (maybeCommitted: boolean) => HarmonyError): void {
+    this.uploads.failAll(why)
+    for (const writes of this.writes.all) writes.failAll(why)
   }
 
   /** Like `failAll`, but for good: also fails the operations that wait for this peer's own disk. */

@@ -55,6 +55,7 @@ export interface LifeOptions extends PeerOptions {
   readonly awaitsRoom?: () => boolean
   /** See `PeerHost.hasNothing`. */
   readonly hasNothing?: () => boolean
+  readonly expectedServers?: PeerHost['expectedServers']
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
   /** A forked peer has given up its history for that of the room. */
@@ -394,6 +395,7 @@ export class Life {
       hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
       awaitsRoom: () => this.options.awaitsRoom?.() === true,
       hasNothing: () => this.options.hasNothing?.() === true,
+      expectedServers: () => this.options.expectedServers?.(),
       // Inside the peer's constructor, the machine cannot read the peer's view yet.
       onView: () =>
         this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),

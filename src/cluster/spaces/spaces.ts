@@ -31,6 +31,7 @@ import { committedIfSole, isSole, type SpaceStatus } from '../peer-types.ts'
 import { noSpacesBesideWitness, spaceEnded } from '../refusals.ts'
 import type { DepartureKind } from '../voters/departures.ts'
 import { Reconciler } from '../voters/reconciler.ts'
+import { isVacant } from '../voters/voting.ts'
 import { Settlement } from './settlement.ts'
 import { type DataClients, SpaceClients, type SpaceClientsHost } from './space-clients.ts'
 import type { Directory } from './space-list.ts'
@@ -57,6 +58,8 @@ export interface SpacesHost {
   cluster(): ClusterId
   /** A join has just begun, so calls wait for it. */
   isArriving(): boolean
+  /** SERVERS2 */
+  isPaused(): boolean
   /** This peer's own departure. */
   departure(): DepartureKind | 'no'
   /** Why operations that need a quorum are refused in all spaces. */
@@ -410,7 +413,8 @@ export class Spaces implements SpaceClientsHost {
       engine,
       {
         ...shared,
-        refusal: () => inactive() ?? (this.hasNoQuorum(group) ? noQuorum(group, false) : undefined),
+        refusal: () =>
+          inactive() ?? (this.hasNoQuorum(group) || this.host.isPaused() ? noQuorum(group, false) : undefined),
         onProgress: () => {},
         onLeader: leader => {
           if (leader !== undefined) this.catchUp(group)
@@ -437,7 +441,8 @@ export class Spaces implements SpaceClientsHost {
     if (configuration?.witness?.isLeaving === false) return noSpacesBesideWitness()
     // Release 0.1 is in no room above level 1.
     if (configuration?.level !== undefined) return undefined
-    const others = configuration === undefined ? [] : membersOf(configuration).filter(id => id !== self)
+    const others =
+      configuration === undefined ? [] : membersOf(configuration).filter(id => id !== self && !isVacant(id))
     // Peers of the first protocol version do not say whether they are servers.
     const old = others.filter(id => links.about(id)?.server === undefined)
     if (old.length === 0) return undefined

@@ -2,13 +2,18 @@
  * Which members can hold a vote, and what the loss of one means. The autopilot decides with these
  * rules, and every peer explains with them.
  */
-import type { PeerId } from '../../base/ids.ts'
+import { type PeerId, peerId } from '../../base/ids.ts'
 import type { Advert } from '../../mesh/types.ts'
 import { membersOf, votersOf } from '../../raft/configuration.ts'
 import type { Configuration } from '../../raft/types.ts'
 
 /** What a member last said about itself; undefined if this peer has never been linked to it. */
 export type About = (id: PeerId) => Pick<Advert, 'kind' | 'server' | 'domain'> | undefined
+
+/** Voters that never speak, and so keep a majority large (PILOT11, SERVERS3). No key has such an id. */
+export const vacantVoters = [peerId('0'.repeat(32)), peerId('1'.padStart(32, '0'))] as const
+
+export const isVacant = (id: PeerId): boolean => vacantVoters.includes(id)
 
 /** True if a server holds a vote, so that peers which are no servers cannot get one. */
 export const isForServers = (configuration: Configuration, about: About): boolean =>

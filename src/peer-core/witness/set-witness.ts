@@ -4,6 +4,7 @@ import { formatLevels } from '../../base/levels.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { decodeHome, isAtHome } from '../../cluster/life/home.ts'
 import { standingIn } from '../../cluster/life/machine.ts'
+import { serversBesideWitness } from '../../cluster/life/messages.ts'
 import { requestValidMs } from '../../cluster/voters/membership-controller.ts'
 import { invalid } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
@@ -21,6 +22,7 @@ const settled = (run: (done: Done) => void): Promise<void> =>
 export async function setWitness(life: Life, isWanted: boolean, waits: boolean, packs = false): Promise<void> {
   await until(life, () => life.current.desired.type !== 'room' || life.current.phase.type !== 'outside')
   if (life.current.desired.type !== 'room') throw invalid('this peer is in no room: share or join one first')
+  if (isWanted && life.peer.servers.count > 0) throw serversBesideWitness()
   const isAsked = life.peer.replica?.witness?.isLeaving === false
   if (isAsked && isWanted && !waits) return
   // A newcomer still leads a cluster of its own, which must not take the log of the room.

@@ -1,7 +1,7 @@
 /** Cells of three hosts: one case for each rule. `cell-faults.test.ts` mixes the faults. */
 import { describe, expect, it } from 'vitest'
 import type { Database } from '../../../src/api/types.ts'
-import { vacantVoter } from '../../../src/cluster/voters/autopilot.ts'
+import { vacantVoters } from '../../../src/cluster/voters/voting.ts'
 import type { MakeService } from '../../../src/host/ports.ts'
 import { type CellMachine, CellWorld } from '../../../tools/runs/hosts/cell.ts'
 import { hostKey, type MachineOptions } from '../../../tools/runs/hosts/machine.ts'
@@ -167,12 +167,12 @@ describe('a room of a cell', () => {
     const [a, b, c] = cell.machines
     c.crash()
     await cell.cluster.run(a.host.rooms.create('late'))
-    expect(votersOf(a, 'late')).toContain(vacantVoter)
+    expect(votersOf(a, 'late')).toContain(vacantVoters[0])
     await cell.untilAsleep()
     await cell.start()
     a.crash()
     await cell.use(c, 'late', db => db.put('seat', 'ada'))
-    expect(votersOf(b, 'late')).not.toContain(vacantVoter)
+    expect(votersOf(b, 'late')).not.toContain(vacantVoters[0])
   })
 
   it('HOST2: another host replaces the row of a founder that has died', async () => {

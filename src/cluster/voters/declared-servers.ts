@@ -1,0 +1,115 @@
+/**
+ * A peer that has joined with `servers: N`. The number is neither stored nor sent, so the rules hold
+ * once all servers declare it.
+ *
+ * SERVERS1  A newcomer creates the room, or enters a cluster without a linked server, only while N
+ *       newcomer servers are linked, itself included. An empty one never creates it beside a server
+ *       with data (`life/machine.ts`).
+ * SERVERS2  A group with fewer than N votes takes no command but its dissolution. Its leader still
+ *       answers the peer's own reads, because spaces need them to get their voters (RECON1).
+ * SERVERS3  N votes stay N. A server that closes keeps its vote. One that leaves or is removed
+ *       leaves a vacant one (`autopilot.ts`).
+ * SERVERS4  A server is ready once it has caught up, and votes in every space. A spare one is ready
+ *       while it reaches all voters. Only then is it shown as `ok`, and its join complete.
+ */
+import { HarmonyError } from '../../base/errors.ts'
+import type { PeerId } from '../../base/ids.ts'
+import { noMembers } from '../../peer-files/group-replay.ts'
+import type { Configuration } from '../../raft/types.ts'
+import type { Group } from '../group.ts'
+import { isArriving } from '../life/health.ts'
+import { serversIn } from '../life/machine.ts'
+import type { Links } from '../links.ts'
+import type { PeerHost } from '../peer-host.ts'
+import type { PeerHealth } from '../peer-types.ts'
+import { isReachable } from '../refusals.ts'
+import type { Spaces } from '../spaces/spaces.ts'
+
+interface Parts {
+  readonly links: Links
+  /** The group of space 0. */
+  home(): Group
+  spaces(): Spaces
+}
+
+const configurationOf = (group: Group): Configuration => group.replica?.status().configuration ?? noMembers
+
+export class DeclaredServers {
+  private readonly host: PeerHost
+  private readonly parts: Parts
+  private lastShown: PeerHealth | undefined
+
+  constructor(host: PeerHost, parts: Parts) {
+    this.host = host
+    this.parts = parts
+  }
+
+  /** 0 without the option. */
+  get count(): number {
+    return serversIn(this.host.state()) ?? this.host.expectedServers() ?? 0
+  }
+
+  /** SERVERS2 */
+  lacksVotes(group: Group): boolean {
+    const { count } = this
+    return count > 0 && configurationOf(group).voters.length < count
+  }
+
+  /** Requests fail at once, because no more servers seem to be on their way. */
+  get isPaused(): boolean {
+    const state = this.host.state()
+    if (serversIn(state) === undefined || isArriving(state, this.host.clientClock.now())) return false
+    const home = this.parts.home()
+    return home.hasCaughtUp && this.lacksVotes(home) && this.linked < this.count
+  }
+
+  pausedError(maybeCommitted: boolean): HarmonyError {
+    const message = `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling. Reads with consistency 'local' still answer`
+    return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
+  }
+
+  /** SERVERS4 */
+  shown(health: PeerHealth): PeerHealth {
+    if (this.count === 0 || (health !== 'ok' && health !== 'solo')) return health
+    if (this.isPaused) return 'no-quorum'
+    return this.host.state().phase.type === 'member' && this.hasPlaces ? health : 'electing'
+  }
+
+  /** Since the last call. A link that falls silent causes no other change of the status. */
+  hasChanged(health: PeerHealth): boolean {
+    const before = this.lastShown
+    this.lastShown = this.count > 0 ? this.shown(health) : undefined
+    return this.lastShown !== before
+  }
+
+  /** SERVERS4, for a join. Later, a change that spares this peer's vote does not make it unready. */
+  get isSeated(): boolean {
+    if (this.count === 0) return true
+    const spaces = this.parts.spaces()
+    const groups = [...spaces.directory.spaces.byName.values()].map(row => spaces.groupOf(row))
+    const isSettled = (group: Group | undefined): boolean =>
+      group !== undefined && (group.isOver || (group.hasCaughtUp && group.replica?.status().changePending === false))
+    return spaces.directory.isCurrent && [this.parts.home(), ...groups].every(isSettled) && this.hasPlaces
+  }
+
+  private get hasPlaces(): boolean {
+    const { links } = this.parts
+    const spaces = this.parts.spaces()
+    const home = configurationOf(this.parts.home())
+    const isSpare = !home.voters.includes(links.self)
+    const isHere = (id: PeerId): boolean => id === links.self || isReachable(links, id)
+    const hasPlace = ({ voters, outgoing }: Configuration): boolean =>
+      voters.length >= this.count &&
+      [voters, outgoing].every(half => (isSpare ? half.every(isHere) : half.length === 0 || half.includes(links.self)))
+    if (!hasPlace(home)) return false
+    return [...spaces.directory.spaces.byName.values()].every(row => {
+      const group = spaces.groupOf(row)
+      return group === undefined ? hasPlace(row.birth) : group.isOver || hasPlace(configurationOf(group))
+    })
+  }
+
+  /** This one included. */
+  private get linked(): number {
+    return 1 + [...this.parts.links.adverts.values()].filter(({ server }) => server === true).length
+  }
+}

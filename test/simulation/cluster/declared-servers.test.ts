@@ -1,0 +1,202 @@
+/** `servers: N` where the seeded operator does not go: other data, other options, and the messages. */
+import { describe, expect, it } from 'vitest'
+import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
+import type { JoinOptions } from '../../../src/api/types.ts'
+import { coreJoin } from '../../../src/core-ports/join-options.ts'
+import { secret } from '../../support/room-secret.ts'
+import { advanceUntil } from '../../support/virtual-time.ts'
+
+const healthOf = ({ db }: SimulatedPeer) => db.cluster.status().health
+const idOf = ({ db }: SimulatedPeer) => db.cluster.status().self
+const votesOf = (peer: SimulatedPeer) => insideOf(peer)!.progress().raft.configuration.voters.length
+const fewer = (text: string) => ({ code: 'NO_QUORUM', message: expect.stringContaining(text), maybeCommitted: false })
+
+function site() {
+  const cluster = simulate(1)
+  const errors: string[] = []
+  const peer = (name: string) =>
+    cluster.peer(name, { onEvent: event => event.type === 'error' && errors.push(`${name}: ${event.error.message}`) })
+  const [a, b, c, d, e] = [peer('a'), peer('b'), peer('c'), peer('d'), peer('e')]
+  async function start(peers: SimulatedPeer[], options: Partial<JoinOptions> = { servers: 3 }): Promise<void> {
+    for (const one of peers) {
+      await one.close()
+      await one.open()
+      one.enter(options).catch(error => error.code === 'CLOSED' || errors.push(`${one.name} fails: ${error}`))
+    }
+  }
+  const ready = (...peers: SimulatedPeer[]) =>
+    advanceUntil(cluster, () => peers.every(one => healthOf(one) === 'ok'), 30_000, 20)
+  async function three(options?: Partial<JoinOptions>): Promise<void> {
+    await start([a, b, c], options)
+    await ready(a, b, c)
+    await cluster.run(a.db.put('seat', 'ada'))
+  }
+  return { cluster, errors, a, b, c, d, e, start, ready, three }
+}
+
+it.each<Partial<JoinOptions>>([
+  ...[0, 1, 4, '3' as never].map(servers => ({ servers })),
+  { servers: 3, role: 'auto' },
+  { servers: 3, bootstrap: true },
+  { servers: 3, voters: 'everyone' },
+])('%j is refused', options => {
+  expect(() => coreJoin({ room: 'shop', secret, ...options })).toThrow(expect.objectContaining({ code: 'VALIDATION' }))
+})
+
+describe('SERVERS1', () => {
+  it('two servers wait for the third without a limit, and say so once', async () => {
+    const { cluster, errors, a, b, c, start, ready } = site()
+    await start([a, b])
+    await expect(cluster.run(a.db.put('seat', 'ada'))).rejects.toMatchObject(fewer('2 of 3 servers'))
+    await cluster.advance(100_000)
+    expect(errors).toEqual(['a', 'b'].map(name => expect.stringContaining(`${name}: only 2 of 3 servers`)))
+    await start([c])
+    await ready(a, b, c)
+    expect(await cluster.run(c.db.get('seat'))).toBeUndefined()
+  })
+
+  it('with bootstrap: false, three create no room', async () => {
+    const { cluster, a, b, c, start } = site()
+    await start([a, b, c], { servers: 3, bootstrap: false })
+    await cluster.advance(20_000)
+    expect([a, b, c].map(healthOf)).toEqual(['no-quorum', 'no-quorum', 'no-quorum'])
+  })
+
+  it('a store with data confirms nothing before its join, and a failed join fails its calls', async () => {
+    const { cluster, a } = site()
+    await cluster.run((await a.open()).put('seat', 'ada'))
+    const end = coreOf(a).expectJoin(coreJoin({ room: 'shop', secret, servers: 3 }))
+    const calls = Promise.allSettled([a.db.put('seat', 'bob'), a.db.get('seat')])
+    await cluster.advance(1000)
+    expect([healthOf(a), await cluster.run(a.db.get('seat', { consistency: 'local' }))]).toEqual(['electing', 'ada'])
+    end()
+    expect(await cluster.run(calls)).toMatchObject(Array(2).fill({ reason: { code: 'NO_QUORUM' } }))
+  })
+
+  it('a server with other data merges them into the room', async () => {
+    const { cluster, a, d, start, ready, three } = site()
+    await three()
+    await cluster.run((await d.open()).put('lamp', 1))
+    await start([d], { servers: 3, onConflict: 'merge' })
+    await ready(d)
+    await advanceUntil(cluster, () => d.db.cluster.status().merge === undefined)
+    expect(await cluster.run(a.db.getMany(['seat', 'lamp']))).toEqual(['ada', 1])
+  })
+})
+
+describe('SERVERS2', () => {
+  it.each([3, 5])('a room with one voter and a space pauses until %i servers run', async servers => {
+    const { cluster, a, b, c, d, e, start, ready } = site()
+    const [visitor, others] = [cluster.peer('visitor'), [b, c, d, e].slice(0, servers - 1)]
+    await start([a], { role: 'server' })
+    await start([visitor], { bootstrap: false })
+    await ready(a, visitor)
+    await cluster.run(a.db.space('shop').put('seat', 'ada'))
+    await start([a, ...others.slice(1)], { servers })
+    const text = `${servers - 1} of ${servers} servers`
+    for (const db of [a.db, a.db.space('shop')])
+      await expect(cluster.run(db.put('seat', 'bob'))).rejects.toMatchObject(fewer(text))
+    for (const db of [visitor.db, visitor.db.space('shop')])
+      await expect(cluster.run(db.put('lamp', 1, { timeoutMs: 2000 }))).rejects.toMatchObject({ retryable: true })
+    expect(healthOf(a)).toBe('no-quorum')
+    await start([b], { servers })
+    await ready(a, ...others)
+    a.crash()
+    await cluster.advance(5000)
+    expect(await cluster.run(b.db.space('shop').get('seat'))).toBe('ada')
+  })
+
+  it('after recover, the survivor waits for two empty servers', async () => {
+    const { cluster, a, b, c, d, e, start, ready, three } = site()
+    await three()
+    await cluster.run(a.db.space('shop').put('seat', 'bob'))
+    for (const lost of [b, c]) lost.crash()
+    await advanceUntil(cluster, () => healthOf(a) === 'no-quorum')
+    await cluster.run(a.db.cluster.recover({ confirmDataLoss: true }))
+    await expect(cluster.run(a.db.put('seat', 'cyd'))).rejects.toMatchObject(fewer('1 of 3 servers'))
+    await start([d, e])
+    await ready(a, d, e)
+    expect(await cluster.run(Promise.all([e.db.get('seat'), e.db.space('shop').get('seat')]))).toEqual(['ada', 'bob'])
+  })
+})
+
+describe('SERVERS3', () => {
+  it.each(['leader', 'follower'])('a %s that leaves has left a vacant vote, which no list shows', async role => {
+    const { cluster, a, b, c, d, start, ready, three } = site()
+    await three()
+    const leaver = [a, b, c].find(({ db }) => db.cluster.status().role === role)!
+    const [first, second] = [a, b, c].filter(one => one !== leaver) as [SimulatedPeer, SimulatedPeer]
+    await cluster.run(leaver.db.cluster.leave())
+    await cluster.run(first.db.space('shop').put('seat', 'bob'))
+    await cluster.run(coreOf(first).requireLevel(4, 5000))
+    expect([votesOf(first), first.db.cluster.members().length]).toEqual([3, 2])
+
+    const id = idOf(second)
+    await second.close()
+    await advanceUntil(cluster, () => healthOf(first) === 'no-quorum')
+    expect(first.db.cluster.status().waitingFor).toMatchObject([{ id }])
+    await expect(cluster.run(first.db.put('seat', 1))).rejects.toMatchObject(fewer(`(${id}), and 1 of 3 servers`))
+    await start([second, d])
+    await ready(first, second, d)
+    expect(d.db.cluster.members().map(({ role }) => role)).toEqual(['voter', 'voter', 'voter'])
+  })
+
+  it('a witness and a new link are refused', async () => {
+    const { cluster, a, three } = site()
+    await three()
+    for (const call of [() => a.db.cluster.setWitness(true), () => a.db.cluster.move()])
+      await expect(cluster.run<unknown>(call)).rejects.toMatchObject({
+        code: 'VALIDATION',
+        message: expect.stringContaining('servers'),
+      })
+  })
+
+  it('rolling restarts add the option, grow to five, and take it away', async () => {
+    const { cluster, errors, a, b, c, d, e, start, ready, three } = site()
+    async function roll(peers: SimulatedPeer[], options: Partial<JoinOptions>): Promise<void> {
+      for (const one of peers) {
+        await start([one], options)
+        await ready(...peers)
+        await cluster.run(one.db.put('rolled', one.name))
+      }
+    }
+    await three({ role: 'server' })
+    await advanceUntil(cluster, () => [a, b, c].every(one => votesOf(one) === 3))
+    await roll([a, b, c], { servers: 3 })
+    await start([d, e], { servers: 5 })
+    await ready(d, e)
+    await roll([a, b, c], { servers: 5 })
+    await roll([a, b, c, d, e], { role: 'server' })
+    for (const one of [d, e]) await cluster.run(one.db.cluster.leave())
+    expect([votesOf(a), errors]).toEqual([3, []])
+  })
+})
+
+describe('SERVERS4', () => {
+  it('the join of a replacement resolves once it votes in every space', async () => {
+    const { cluster, a, c, d, three } = site()
+    await three()
+    await cluster.run(a.db.space('shop').put('seat', 'bob'))
+    c.crash()
+    await d.open()
+    await d.join({ servers: 3 })
+    const { raft, spaces } = insideOf(d)!.status()
+    const voting = { changePending: false, configuration: { voters: expect.arrayContaining([idOf(d)]) } }
+    expect([healthOf(d), raft, spaces[0]?.raft]).toMatchObject(['ok', voting, voting])
+  })
+
+  it('a spare is ok while it reaches all voters, and neither it nor a space disturbs them', async () => {
+    const { cluster, a, b, c, d, start, ready, three } = site()
+    await three()
+    const seen = new Set<string>()
+    for (const { db } of [a, b, c]) db.cluster.subscribe(({ health }) => void seen.add(health))
+    await start([d])
+    await ready(d)
+    await cluster.run(d.db.space('shop').put('seat', 'bob'))
+    expect([d.db.cluster.status().role, ...seen]).toEqual(['learner', 'ok'])
+    await [a, b, c].find(({ db }) => db.cluster.status().role === 'follower')!.close()
+    await advanceUntil(cluster, () => healthOf(d) === 'electing', 1000)
+    await ready(d)
+    expect(d.db.cluster.status().role).toBe('follower')
+  })
+})

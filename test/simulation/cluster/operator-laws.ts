@@ -1,0 +1,84 @@
+/**
+ * The safety laws of declared servers, which hold whatever their operator does (`operator-run.ts`).
+ * The workload is a counter of tickets in each space.
+ *
+ * 1. Servers confirm writes under one cluster id only.
+ * 2. Each confirmed write is then on most of their disks, and the tickets are linearizable.
+ * 3. No group falls from the declared number of votes to fewer.
+ */
+import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
+import { isHarmonyError } from '../../../src/base/errors.ts'
+import type { Peer } from '../../../src/cluster/peer.ts'
+import type { RaftStatus } from '../../../src/raft/types.ts'
+
+/** The database itself is space 0. The operator creates the others in order. */
+const groupsOf = (peer: Peer): Map<number, RaftStatus | undefined> =>
+  new Map([
+    [0, peer.replica?.status()],
+    ...[...peer.spaces.groups].map(one => [one.id, one.replica?.status()] as const),
+  ])
+
+export class Laws {
+  readonly broken: string[] = []
+  /** That of the first confirmed write. */
+  cluster: string | undefined
+  private readonly servers: number
+  /** Every life of a server. One that has ended still shows its last log. */
+  private readonly lives = new Set<Peer>()
+  private readonly tickets = new Map<number, Set<number>>()
+  /** For each group, an index from which on it has had all its votes. */
+  private readonly completeFrom = new Map<string, number>()
+
+  constructor(servers: number) {
+    this.servers = servers
+  }
+
+  require(holds: boolean, law: string): void {
+    if (!holds) this.broken.push(law)
+  }
+
+  /** Law 3. Call it often for each server that runs. */
+  watch(server: SimulatedPeer): void {
+    const peer = insideOf(server)!
+    this.lives.add(peer)
+    for (const [group, status] of groupsOf(peer)) {
+      // A new replica starts without a configuration.
+      if (status === undefined || status.changePending || status.configuration.voters.length === 0) continue
+      const name = `${peer.cluster} ${group}`
+      const from = this.completeFrom.get(name) ?? Infinity
+      const { length } = status.configuration.voters
+      if (length >= this.servers) this.completeFrom.set(name, Math.min(from, status.commit))
+      else this.require(status.commit < from, `law 3: space ${group} has ${length} votes`)
+    }
+  }
+
+  /** Resolves with whether the ticket was confirmed. */
+  async takeTicket(client: SimulatedPeer, space: number, timeoutMs: number): Promise<boolean> {
+    const given = this.tickets.get(space) ?? new Set()
+    this.tickets.set(space, given)
+    const before = Math.max(0, ...given)
+    const db = space === 0 ? client.db : client.db.space(`s${space}`)
+    const count = db.transaction(
+      async tx => {
+        const next = ((await tx.get<number>('last')) ?? 0) + 1
+        tx.put('last', next)
+        return next
+      },
+      { timeoutMs },
+    )
+    const ticket = await count.catch(error => this.require(isHarmonyError(error), `${error}`))
+    if (ticket === undefined) return false
+    const peer = insideOf(client)!
+    this.cluster ??= peer.cluster
+    this.require(peer.cluster === this.cluster, `law 1: ${client.name} confirms in a second cluster`)
+    this.require(ticket > before && !given.has(ticket), `law 2: ticket ${ticket} comes after ${before}, or twice`)
+    given.add(ticket)
+    const { applied } = groupsOf(peer).get(space)!
+    const holders = [...this.lives].filter(
+      life => life.cluster === peer.cluster && (groupsOf(life).get(space)?.lastIndex ?? 0) >= applied,
+    )
+    const disks = new Set(holders.map(({ id }) => id)).size
+    this.require(2 * disks > this.servers, `law 2: ticket ${ticket} is on ${disks} disks`)
+    return true
+  }
+}

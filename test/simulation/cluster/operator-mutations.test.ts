@@ -1,0 +1,34 @@
+/** Without any one rule of declared servers, the seeded operator breaks a law. */
+import { afterAll, expect, it } from 'vitest'
+import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
+import { firstBroken } from '../seeds.ts'
+import type * as Run from './operator-run.ts'
+
+const rules = 'src/cluster/voters/declared-servers.ts'
+
+const mutations: Record<string, Mutation & { readonly seed: number }> = {
+  SERVERS1: {
+    seed: 1,
+    file: 'src/cluster/life/machine.ts',
+    edits: [['if (servers === undefined) return false', 'return false']],
+  },
+  SERVERS2: { seed: 1, file: rules, edits: [['return count > 0 &&', 'return false &&']] },
+  SERVERS3: {
+    seed: 1,
+    file: 'src/cluster/peer.ts',
+    edits: [
+      ['votersMin: () => this.servers.count', 'votersMin: () => 0'],
+      ['|| this.servers.count > 0', ''],
+    ],
+  },
+  SERVERS4: { seed: 1, file: rules, edits: [['if (!hasPlace(home)) return false', 'return true']] },
+}
+
+afterAll(removeBundles)
+
+it.each(Object.entries(mutations))('a law needs %s', async (_, mutation) => {
+  const { operate }: typeof Run = await import(await bundle('test/simulation/cluster/operator-run.ts', mutation))
+  const { what, seed } = await firstBroken(300, operate, mutation.seed)
+  console.log(_, seed, what)
+  expect(what).toMatch(/^law \d/)
+})
