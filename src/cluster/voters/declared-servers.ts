@@ -55,15 +55,19 @@ export class DeclaredServers {
     return count > 0 && configurationOf(group).voters.length < count
   }
 
-  /** Requests fail at once, because no more servers seem to be on their way. */
-  get isPaused(): boolean {
-    const state = this.host.state()
-    if (serversIn(state) === undefined || isArriving(state, this.host.clientClock.now())) return false
+  /** The room lacks votes, and the servers that could take them. */
+  get areMissing(): boolean {
     const home = this.parts.home()
-    return home.hasCaughtUp && this.lacksVotes(home) && this.linked < this.count
+    return this.lacksVotes(home) && home.hasCaughtUp && this.linked < this.count
   }
 
-  pausedError(maybeCommitted: boolean): HarmonyError {
+  /** Requests fail at once, because the others have had their time to arrive. */
+  get isPaused(): boolean {
+    const state = this.host.state()
+    return serversIn(state) !== undefined && this.areMissing && !isArriving(state, this.host.clientClock.now())
+  }
+
+  missingError(maybeCommitted: boolean): HarmonyError {
     const message = `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling. Reads with consistency 'local' still answer`
     return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
   }

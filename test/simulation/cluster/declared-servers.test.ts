@@ -167,9 +167,27 @@ describe('SERVERS3', () => {
     await ready(d, e)
     await roll([a, b, c], { servers: 5 })
     await roll([a, b, c, d, e], { role: 'server' })
+    expect(errors).toEqual([])
     for (const one of [d, e]) await cluster.run(one.db.cluster.leave())
-    expect([votesOf(a), errors]).toEqual([3, []])
+    expect(votesOf(a)).toBe(3)
   })
+})
+
+it.each(['leader', 'follower'])('without the option, a closing %s gives its vote to a new server', async role => {
+  const { cluster, a, b, c, d, three } = site()
+  const having = (wanted: string, peers: SimulatedPeer[]) => peers.find(one => one.db.cluster.status().role === wanted)!
+  await three({ role: 'server' })
+  await cluster.advance(3000)
+  const first = having('follower', [a, b, c])
+  await first.close()
+  await d.open()
+  await d.join({ role: 'server', bootstrap: false })
+  await having(
+    role,
+    [a, b, c].filter(one => one !== first),
+  ).close()
+  await cluster.advance(3000)
+  expect(await cluster.run(d.db.get('seat'))).toBe('ada')
 })
 
 describe('SERVERS4', () => {
