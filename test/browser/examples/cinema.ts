@@ -27,21 +27,26 @@ export function token(sub: string, forS: number): string {
 /** Used by the rules and by the page. */
 const booking = `
 export async function book(tx, { seat }) {
-  if (await tx.get(['seat', seat])) throw new Error('This seat is taken. Choose another one.')
+  if (await tx.get(['seat', seat])) throw tx.abort('This seat is taken. Choose another one.')
   tx.put(['seat', seat], tx.who.id)
 }
 export async function giveBack(tx, { seat }) {
-  if ((await tx.get(['seat', seat])) !== tx.who.id) throw new Error('This seat belongs to another visitor.')
+  if ((await tx.get(['seat', seat])) !== tx.who.id) throw tx.abort('This seat belongs to another visitor.')
   tx.delete(['seat', seat])
 }
 `
 const rules = `
 import { defineRules } from '${new URL('dist/node/index.js', root)}'
+import { z } from '${new URL('node_modules/zod/index.js', root)}'
 import { book, giveBack } from './booking.js'
+const args = z.object({ seat: z.int() })
 export default defineRules({
   version: 1,
-  read: () => ['seat'],
-  calls: { book, giveBack },
+  strict: true,
+  access: 'guest',
+  visitors: true,
+  read: () => [['seat']],
+  calls: { book: { args, run: book }, giveBack: { args, run: giveBack } },
   logins: { cinema: {
     issuer: 'https://login.example', audience: 'cinema',
     jwks: { keys: [${JSON.stringify(publicKey.export({ format: 'jwk' }))}] },

@@ -1,7 +1,10 @@
 /** A host of the suite's app. */
+
+import { z } from 'zod'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
 import { startHost, type TestHost } from '../../node/guests/guest-kit.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { tasksApp } from './app.ts'
 
 /** Lets guests write everything. With narrow rights they read only what the app's queries need. */
@@ -19,16 +22,15 @@ export function appRules(rights: 'wide' | 'narrow' | 'member', beforeAdd?: () =>
     await mutators.stock(tx, line)
   }
   return defineRules({
+    ...strict,
     version: 1,
     collections,
-    ...(rights === 'member' && { access: () => 'member' as const }),
+    access: rights === 'member' ? 'member' : 'guest',
     ...(rights !== 'member' && { presence: true }),
     calls: {
-      ...mutators,
-      add,
-      stock,
-      twice: (_, blob: Blob) => new Blob([blob, blob], { type: blob.type }),
-      count: async tx => (await tx.collections.tasks.find()).length,
+      ...withAnyArgs({ ...mutators, add, stock }),
+      twice: { args: z.instanceof(Blob), run: (_, blob) => new Blob([blob, blob], { type: blob.type }) },
+      count: { args: null, run: async tx => (await tx.collections.tasks.find()).length },
     },
     read: () => (rights === 'narrow' ? [['k'], ...scopes] : [[], forEach(() => true as const)]),
     write: {

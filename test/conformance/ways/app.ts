@@ -55,7 +55,7 @@ export const mutators = {
   addAll: async (tx: AppTransaction, tasks: Task[]) => void (await tx.collections.tasks.insertMany(tasks)),
   async append(tx: AppTransaction, { id, text }: { id: string; text: string }) {
     const task = await tx.collections.tasks.get(id)
-    if (task === undefined) throw new Error('no such task')
+    if (task === undefined) throw tx.abort('no such task')
     await tx.collections.tasks.update(id, { title: task.title + text })
   },
   async vote(tx: AppTransaction, { id, name }: { id: string; name: string }) {

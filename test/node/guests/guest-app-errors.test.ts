@@ -8,6 +8,7 @@ import { nextTurn } from '../../../platform/node/host.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import { lenient, type Mode, modes, strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -25,7 +26,12 @@ const anything = collection({
 const limits = { writesPerSecond: 1000, requestsPerSecond: 1000 }
 
 /** The page accepts every document. `inspect` is the schema of the host. */
-async function served(inspect: (value: unknown) => unknown, allow?: WriteRule['allow'], more?: Partial<Rules>) {
+async function served(
+  mode: Mode,
+  inspect: (value: unknown) => unknown,
+  allow?: WriteRule['allow'],
+  more?: Partial<Rules>,
+) {
   const validated: unknown[] = []
   const validate = (value: unknown) => {
     validated.push(value)
@@ -33,7 +39,9 @@ async function served(inspect: (value: unknown) => unknown, allow?: WriteRule['a
   }
   const schema = { '~standard': { version: 1, vendor: 'test', validate } } as unknown as z.ZodType<{ id: number }>
   host = await startHost({
+    ...mode,
     version: 1,
+    ...(mode.strict && { claims: z.object({ admin: z.boolean().optional() }) }),
     collections: { orders: collection({ schema, key: 'id' }) },
     read: () => [{ orders: true }],
     write: allow === undefined ? {} : { orders: { collection: 'orders', allow } },
@@ -44,12 +52,12 @@ async function served(inspect: (value: unknown) => unknown, allow?: WriteRule['a
   return { orders: await page(), page, validated }
 }
 
-describe('a document of a guest', () => {
+describe.each(modes)('a document of a guest (%s)', (_, mode) => {
   it.each([
     ['there is no rule', undefined],
     ['its rule refuses without a look at it', (who => who.claims.admin === true) as WriteRule['allow']],
   ])('is not validated if %s', async (_, allow) => {
-    const { orders, validated } = await served(() => undefined, allow)
+    const { orders, validated } = await served(mode, () => undefined, allow)
     await expect(orders.insert({ id: 1 })).rejects.toMatchObject({ code: 'FORBIDDEN' })
     expect(validated).toEqual([])
   })
@@ -58,6 +66,7 @@ describe('a document of a guest', () => {
     const seen: unknown[] = []
     const schema = z.object({ id: z.number(), state: z.string().default('new') })
     const { orders } = await served(
+      mode,
       value => schema['~standard'].validate(value),
       (_who, change) => {
         try {
@@ -77,6 +86,7 @@ describe('a document of a guest', () => {
   it('interrupts no rule, so that what a rule counts or catches happens once', async () => {
     const steps: unknown[] = []
     const { orders } = await served(
+      mode,
       () => undefined,
       (_who, change) => {
         steps.push('asked')
@@ -94,6 +104,7 @@ describe('a document of a guest', () => {
 
   it('waits for an async schema, which runs once', async () => {
     const { orders, validated } = await served(
+      mode,
       async value => ({ value }),
       (_who, { value }) => (value as { id: number }).id === 1,
     )
@@ -108,6 +119,7 @@ describe('a document of a guest', () => {
       path: ['lines', i],
     }))
     const { orders } = await served(
+      mode,
       () => ({ issues }),
       () => true,
     )
@@ -119,6 +131,7 @@ describe('a document of a guest', () => {
 
   it('is refused for good if the schema throws, and only the operator learns why', async () => {
     const { orders } = await served(
+      mode,
       () => readFileSync('no/such/marker'),
       () => true,
     )
@@ -139,7 +152,7 @@ describe('the time that the code of the app takes', () => {
 
   it('for a document is charged to its guest, and to no other one', async () => {
     const inspect = (value: unknown) => ((value as { isHard?: true }).isHard ? compute() : undefined)
-    const { orders, page, validated } = await served(inspect, () => true, { guests: busy })
+    const { orders, page, validated } = await served(strict, inspect, () => true, { guests: busy })
     await orders.insert({ id: 1, isHard: true })
     const count = validated.length
     const refusal = { code: 'TIMEOUT', retryable: true, message: expect.stringContaining('limit busyMsPerSecond') }
@@ -154,7 +167,13 @@ describe('the time that the code of the app takes', () => {
       if (await state.get('isHard')) compute()
       return [['isHard']]
     }
-    host = await startHost({ version: 1, read, write: { all: { prefix: [], allow: () => true } }, guests: busy })
+    host = await startHost({
+      ...strict,
+      version: 1,
+      read,
+      write: { all: { prefix: [], allow: () => true } },
+      guests: busy,
+    })
     const guest = await host.guest()
     await guest.put('isHard', true)
     await expect(guest.put('isHard', 1)).rejects.toThrow('limit busyMsPerSecond')
@@ -163,7 +182,7 @@ describe('the time that the code of the app takes', () => {
   it('counts also after a function has waited for the disk', async () => {
     const hard = async (tx: Transaction) => tx.get('a').then(compute)
     const write = { all: { prefix: [], allow: () => true } }
-    host = await startHost({ version: 1, calls: { hard }, write, guests: busy })
+    host = await startHost({ ...strict, version: 1, calls: { hard: { args: null, run: hard } }, write, guests: busy })
     const guest = await host.guest({ hard() {} })
     const core = host.core as { getMany: Core['getMany'] }
     const getMany = core.getMany.bind(core)
@@ -183,15 +202,15 @@ describe('what a function throws', () => {
     }
   }
   const thrown = (error: unknown) => () => Promise.reject(error)
-  async function reasonOf(run: () => unknown): Promise<string | undefined> {
-    host = await startHost({ version: 1, calls: { run } })
+  async function reasonOf(mode: Mode, run: (tx: Transaction) => unknown): Promise<string | undefined> {
+    host = await startHost({ ...mode, version: 1, calls: { run: mode.strict ? { args: null, run } : run } })
     const guest: Database<never, { run: undefined }> = (await host.guest({ run() {} })) as never
     const draft = guest.mutate.run(undefined)
     await expect(draft.committed).rejects.toMatchObject({ code: 'REFUSED' })
     return draft.reason
   }
 
-  it.each<[string, () => unknown]>([
+  const ofSystem: [string, () => unknown][] = [
     ['a missing file', missing],
     ['an error that quotes one', wrapped(cause => `no prices: ${cause.message}`)],
     ['a missing module', () => import(`${import.meta.dirname}/marker.mjs`)],
@@ -199,16 +218,25 @@ describe('what a function throws', () => {
     ['an error of a web API', () => structuredClone(function marker() {})],
     ['an error of an SQL driver', thrown(Object.assign(new Error('marker'), { severity: 'ERROR', routine: 'x' }))],
     ['several errors', () => Promise.any([Promise.reject(new Error('marker'))])],
-  ])('goes to the operator alone: %s', async (_, run) => {
-    expect(await reasonOf(run)).toBe('run has failed')
-    expect(host.reports).toHaveLength(1)
-  })
-
-  it.each<[string, () => unknown]>([
+  ]
+  const ofApp: [string, () => unknown][] = [
     ['an error with a code of the app', thrown(Object.assign(new Error('sold out'), { code: 'ERR_SOLD_OUT' }))],
     ['its own words for a system error', wrapped(() => 'sold out')],
     ['a text', thrown('sold out')],
-  ])('is the reason that the visitor reads: %s', async (_, run) => {
-    expect(await reasonOf(run)).toBe('sold out')
+  ]
+
+  describe.each(modes)('under %s rules', (_, mode) => {
+    it.each(mode.strict ? [...ofSystem, ...ofApp] : ofSystem)('goes to the operator alone: %s', async (_, run) => {
+      expect(await reasonOf(mode, run)).toBe('run has failed')
+      expect(host.reports).toHaveLength(1)
+    })
+
+    it('is the reason that the visitor reads, if it comes from tx.abort', async () => {
+      expect(await reasonOf(mode, tx => Promise.reject(tx.abort('sold out')))).toBe('sold out')
+    })
+  })
+
+  it.each(ofApp)('is the reason that the visitor reads under lenient rules: %s', async (_, run) => {
+    expect(await reasonOf(lenient, run)).toBe('sold out')
   })
 })

@@ -8,6 +8,7 @@ import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { type FrameType, FrameWriter, frameTypes } from '../../../src/mesh/frame.ts'
 import { encodeRequest, type GuestRequest, type RequestType, requests } from '../../../src/sync/protocol/requests.ts'
 import type { GuestLimits } from '../../../src/sync/rules/limits.ts'
+import { type Mode, modes, strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 
@@ -118,8 +119,8 @@ const samples: { readonly [Type in RequestType]: GuestRequest & { type: Type ext
 }
 
 let host: TestHost
-const start = async (limits: Partial<GuestLimits>): Promise<void> => {
-  host = await startHost({ version: 1, read: () => ['seat'], guests: { limits } })
+const start = async (limits: Partial<GuestLimits>, mode: Mode = strict): Promise<void> => {
+  host = await startHost({ ...mode, version: 1, read: () => [['seat']], guests: { limits } })
   await host.db.put(['seat', 1], 'Ada')
   await host.db.put(['phone', 'Ada'], 'marker')
 }
@@ -147,10 +148,9 @@ const state = async () => ({
   prepared: host.db.status().prepared,
 })
 
-/** Returns all that the host has sent. */
-async function sendAnything(): Promise<Buffer> {
-  const before = await state()
-  const whole = Object.values(samples).map(encodeRequest)
+const whole = Object.values(samples).map(encodeRequest)
+
+async function sendMalformed(): Promise<void> {
   const frames = Object.keys(frameTypes).map(type => {
     const writer = new FrameWriter()
     writer.frame(type as FrameType, new Uint8Array(40))
@@ -169,6 +169,13 @@ async function sendAnything(): Promise<Buffer> {
   // Afterwards, every cut request and every message of members.
   const short = whole.flatMap(message => Array.from(message, (_, length) => message.subarray(0, length)))
   for (const message of [...short, ...frames]) expect(await isCut(await admitted(), message), `${message}`).toBe(true)
+}
+
+/** Returns all that the host has sent. */
+async function sendAnything(mode: Mode): Promise<Buffer> {
+  const before = await state()
+  // These take a connection each, and reach no rule. So one mode is enough.
+  if (mode.strict) await sendMalformed()
 
   // Whole and mutated requests get an answer, or close the connection.
   let guest = await admitted()
@@ -191,11 +198,11 @@ async function sendAnything(): Promise<Buffer> {
   return bytes
 }
 
-describe('a hostile member', () => {
+describe.each(modes)('a hostile member (%s)', (_, mode) => {
   const reserved = Array.from({ length: 15 }, (_, i) => Uint8Array.of(0x60, 0, i + 1, 0x7e))
   beforeEach(async () => {
     const write = { all: { prefix: [], allow: () => 'closed' } }
-    host = await startHost({ version: 1, access: () => 'member', write, guests: { limits: roomy } })
+    host = await startHost({ ...mode, version: 1, access: () => 'member', write, guests: { limits: roomy } })
     await host.db.put(['seat', 1], 'Ada')
   })
   /** Leaves out the rows that a host reads, or deletes when they are old. */
@@ -211,7 +218,7 @@ describe('a hostile member', () => {
 
   it('breaks no rule and learns nothing of the rows of the host, whatever it sends', async () => {
     await mark()
-    const bytes = await sendAnything()
+    const bytes = await sendAnything(mode)
     expect([bytes.includes('Ada'), bytes.includes('marker')]).toEqual([true, false])
   })
 
@@ -240,11 +247,11 @@ describe('a hostile member', () => {
   })
 })
 
-describe('a hostile guest', () => {
-  beforeEach(() => start(roomy))
+describe.each(modes)('a hostile guest (%s)', (_, mode) => {
+  beforeEach(() => start(roomy, mode))
 
   it('changes nothing and learns nothing, whatever it sends', async () => {
-    expect((await sendAnything()).includes('marker')).toBe(false)
+    expect((await sendAnything(mode)).includes('marker')).toBe(false)
   })
 
   it('gets no copy', async () => {
@@ -280,7 +287,7 @@ describe('a hostile guest', () => {
 
   it('U11 cannot continue a scan from one readable prefix to another, past what is closed', async () => {
     await host.close()
-    host = await startHost({ version: 1, read: () => ['order', 'seat'], guests: { limits: roomy } })
+    host = await startHost({ ...mode, version: 1, read: () => [['order'], ['seat']], guests: { limits: roomy } })
     await host.db.put(['phone', 'Ada'], 'marker')
     const guest = await admitted()
     const page = { ...samples.page, limit: 100 }

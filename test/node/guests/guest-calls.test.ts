@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
 import { open } from '../../../platform/node/open.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
+import { modes, strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -13,16 +14,17 @@ afterEach(() => host.close())
 /** Both the page and the host run it. */
 async function book(tx: Transaction, { seat }: { seat: number }): Promise<void> {
   const holder = await tx.get<string>(['seat', seat])
-  if (holder !== null) throw new Error(holder === tx.who.id ? 'yours already' : 'taken')
+  if (holder !== null) throw tx.abort(holder === tx.who.id ? 'yours already' : 'taken')
   tx.put(['seat', seat], tx.who.id)
 }
 const add = async (tx: Transaction, by: number): Promise<void> =>
   tx.put(['sum', tx.who.id], ((await tx.get<number>(['sum', tx.who.id])) ?? 0) + by)
 
 const hall = defineRules({
+  ...strict,
   version: 1,
-  read: who => ['seat', ['sum', who.id]],
-  calls: { book, add },
+  read: who => [['seat'], ['sum', who.id]],
+  calls: { book: { args: z.object({ seat: z.number() }), run: book }, add: { args: z.number(), run: add } },
   guests: { limits: { writesPerSecond: 1000, requestsPerSecond: 1000 } },
 })
 const idOf = (db: Pick<Database, 'cluster'>): string => db.cluster.status().guest!.id
@@ -52,9 +54,10 @@ describe('calls of guests', () => {
   it('are refused if they are too large for a message, and those after them are sent', async () => {
     const note = (tx: Transaction, text: string): void => tx.put(['note', text.length], text)
     const rules = defineRules({
+      ...strict,
       version: 1,
       write: { notes: { prefix: 'note', allow: () => true } },
-      calls: { note },
+      calls: withAnyArgs({ note }),
       guests: { limits: { messageBytes: 10_000 } },
     })
     host = await startHost(rules)
@@ -74,7 +77,7 @@ describe('calls of guests', () => {
       decide = resolve
     })
     const late = async (tx: Transaction, args: { seat: number }): Promise<void> => decided.then(() => book(tx, args))
-    host = await startHost({ ...hall, calls: { book: late }, guests: { limits: { ruleMs: 100_000 } } })
+    host = await startHost({ ...hall, calls: withAnyArgs({ book: late }), guests: { limits: { ruleMs: 100_000 } } })
     await host.db.put(['seat', 1], null)
     const db = await host.guest({ book })
     const seat = db.live(['seat'], state => state.get(['seat', 1]))
@@ -99,7 +102,7 @@ describe('calls of guests', () => {
 
   it('leave the feed of live results open, also if they read what is closed to guests', async () => {
     const never = (): Promise<void> => new Promise(() => {})
-    const calls = { book: never, ask: never }
+    const calls = withAnyArgs({ book: never, ask: never })
     host = await startHost({ ...hall, calls, guests: { limits: { ruleMs: 100_000 } } })
     await host.db.put(['seat', 1], null)
     const db = await host.guest({ book, ask: async (tx: Transaction) => void (await tx.get('price')) })
@@ -145,27 +148,36 @@ describe('calls of guests', () => {
     expect(await host.db.get(['sum', idOf(db)])).toBe(2 ** 12 - 1)
   })
 
-  it('are refused with a reason that shows no code, and need a function of that name', async () => {
-    const late = (): Promise<void> => new Promise(() => {})
-    const broken = (tx: Transaction): void => void (tx as unknown as { marker: { a: 1 } }).marker.a
-    host = await startHost({ version: 1, calls: { late, broken }, guests: { limits: { ruleMs: 50 } } })
-    const db = await host.guest({ broken, late, other: () => {} })
-    await expect(db.mutate.broken().committed).rejects.toThrow('broken has failed')
-    expect(host.reports).toEqual([expect.objectContaining({ cause: expect.any(TypeError) })])
-    await expect(db.mutate.other().committed).rejects.toThrow('no function "other"')
-    const draft = db.mutate.late()
-    while (host.reports.length < 2) await sleep(10)
-    expect(String(host.reports[1])).toContain('the function "late" has taken longer than 50 ms (limit ruleMs)')
-    // It may work later, for example on a host that has less to do.
-    expect(draft.state).not.toBe('refused')
-  })
+  it.each(modes)(
+    'are refused with a reason that shows no code, and need a function of that name (%s)',
+    async (_, mode) => {
+      const late = (): Promise<void> => new Promise(() => {})
+      const broken = (tx: Transaction): void => void (tx as unknown as { marker: { a: 1 } }).marker.a
+      host = await startHost({
+        ...mode,
+        version: 1,
+        calls: withAnyArgs({ late, broken }),
+        guests: { limits: { ruleMs: 50 } },
+      })
+      const db = await host.guest({ broken, late, other: () => {} })
+      await expect(db.mutate.broken().committed).rejects.toThrow('broken has failed')
+      expect(host.reports).toEqual([expect.objectContaining({ cause: expect.any(TypeError) })])
+      await expect(db.mutate.other().committed).rejects.toThrow('no function "other"')
+      const draft = db.mutate.late()
+      while (host.reports.length < 2) await sleep(10)
+      expect(String(host.reports[1])).toContain('the function "late" has taken longer than 50 ms (limit ruleMs)')
+      // It may work later, for example on a host that has less to do.
+      expect(draft.state).not.toBe('refused')
+    },
+  )
 
-  it('change documents, which the host validates', async () => {
+  it.each(modes)('change documents, which the host validates (%s)', async (_, mode) => {
     const seats = collection({ schema: z.object({ id: z.number(), by: z.string().max(50) }), key: 'id' })
     const rules = defineRules({
+      ...mode,
       version: 1,
       collections: { seats },
-      calls: { take: (tx, id: number) => tx.collections.seats.insert({ id, by: tx.who.id }) },
+      calls: { take: { args: z.any(), run: (tx, id: number) => tx.collections.seats.insert({ id, by: tx.who.id }) } },
     })
     host = await startHost(rules)
     const db = await host.guest({ take: (_tx: Transaction, _id: number) => {} })
@@ -178,7 +190,7 @@ describe('calls of guests', () => {
 })
 
 it('invitations without a name are for different users', async () => {
-  host = await startHost({ version: 1 })
+  host = await startHost({ ...strict, version: 1 })
   const users = []
   for (let i = 0; i < 2; i++) {
     const token = await host.db.cluster.invite()

@@ -17,6 +17,7 @@ import { type CoreBatch, unpackBatches } from '../../../src/core-ports/watch-bat
 import { spaceRefOf } from '../../../src/database/space-ref.ts'
 import { isCatalog } from '../../../src/sync/protocol/rows.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
+import { modes, strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -42,7 +43,7 @@ interface Order {
 const rules = defineRules({
   version: 1,
   collections,
-  read: who => [{ orders: { byOwner: [who.id] }, people: true }, 'news'],
+  read: who => [{ orders: { byOwner: [who.id] }, people: true }, ['news']],
   write: {
     own: {
       collection: 'orders',
@@ -58,8 +59,8 @@ const idOf = (db: Pick<Database, 'cluster'>): string => db.cluster.status().gues
 const forbidden = (text: string) =>
   expect.objectContaining({ code: 'FORBIDDEN', message: expect.stringContaining(text) })
 
-it('a burst of a guest keeps its order, and the rule judges each call', async () => {
-  host = await startHost(rules)
+it.each(modes)('a burst of a guest keeps its order, and the rule judges each call (%s)', async (_, mode) => {
+  host = await startHost({ ...mode, ...rules })
   const ada = await host.guest({}, collections)
   const owner = idOf(ada)
   await ada.collections.people.insert({ id: owner })
@@ -82,10 +83,12 @@ it('a burst of a guest keeps its order, and the rule judges each call', async ()
   expect(await own.get(1)).toEqual({ id: 1, owner, item: 'a small brass lamp', code: 'b' })
 })
 
-it('an entry that an earlier build has left behind shows a guest nothing', async () => {
+it.each(modes)('an entry that an earlier build has left behind shows a guest nothing (%s)', async (_, mode) => {
   const schema = z.object({ id: z.number(), owner: z.string(), tags: z.array(z.string()) })
   const own = { notes: collection({ schema, key: 'id', indexes: { byOwner: ['owner', 'tags'] } }) }
-  host = await startHost(defineRules({ version: 1, collections: own, read: who => [{ notes: { byOwner: [who.id] } }] }))
+  host = await startHost(
+    defineRules({ ...mode, version: 1, collections: own, read: who => [{ notes: { byOwner: [who.id] } }] }),
+  )
   const ada = await host.guest({}, own)
   const member = host.db as unknown as Database<typeof own>
   const query = { index: 'byOwner', eq: [idOf(ada)] } as const
@@ -97,8 +100,8 @@ it('an entry that an earlier build has left behind shows a guest nothing', async
   expect(await ada.collections.notes.find(query)).toEqual([])
 })
 
-it('guests find, change and follow their own documents, and see no others', async () => {
-  host = await startHost(rules)
+it.each(modes)('guests find, change and follow their own documents, and see no others (%s)', async (_, mode) => {
+  host = await startHost({ ...mode, ...rules })
   const member = host.db as unknown as Database<typeof collections>
   const [ada, bob] = [await host.guest({}, collections), await host.guest({}, collections)]
   const [a, b] = [idOf(ada), idOf(bob)]
@@ -168,6 +171,7 @@ it('live results follow what the rules let a guest read', async () => {
   const notes = collection({ schema, key: 'id', indexes: { byBoard: ['board'] } })
   host = await startHost(
     defineRules({
+      ...strict,
       version: 1,
       collections: { notes },
       read: async (_who, read) => [{ notes: { byBoard: [(await read.get<string>('board')) ?? 'a'] } }],
@@ -212,8 +216,8 @@ it('live results follow what the rules let a guest read', async () => {
   expect(watches.at(-1)?.status).toBe('fulfilled')
 })
 
-it('a guest that forges rows writes documents at most', async () => {
-  host = await startHost(rules)
+it.each(modes)('a guest that forges rows writes documents at most (%s)', async (_, mode) => {
+  host = await startHost({ ...mode, ...rules })
   const member = host.db as unknown as Database<typeof collections>
   await member.collections.people.insert({ id: 'bob' })
   await member.collections.orders.insert({ id: 7, owner: 'bob', item: 'desk' })
@@ -259,7 +263,7 @@ it('a guest that forges rows writes documents at most', async () => {
 })
 
 it('a page can show more than a guest may read at once', async () => {
-  host = await startHost({ ...rules, guests: { limits: { requestsBurst: 10 } } })
+  host = await startHost({ ...strict, ...rules, guests: { limits: { requestsBurst: 10 } } })
   const member = host.db as unknown as Database<typeof collections>
   const ids = Array.from({ length: 12 }, (_, n) => `p${n}`)
   for (const id of ids) await member.collections.people.insert({ id })
@@ -269,7 +273,7 @@ it('a page can show more than a guest may read at once', async () => {
 })
 
 it('live results of guests go on after an import that replaces all documents', async () => {
-  host = await startHost(rules)
+  host = await startHost({ ...strict, ...rules })
   const member = host.db as unknown as Database<typeof collections>
   const guest = await host.guest({}, collections)
   await member.collections.people.insert({ id: 'ada' })
@@ -292,7 +296,7 @@ it('live results of guests go on after an import that replaces all documents', a
   await expect.poll(() => found.error ?? found.current).toEqual([{ id: 'ada' }])
 })
 
-it('guests see no restored documents under the numbers of former collections', async () => {
+it.each(modes)('guests see no restored documents under the numbers of former collections (%s)', async (_, mode) => {
   // In the file, mail has the number that people have here, and people have that of mail.
   const other = await openLoneCore()
   const source = createDatabase(other, undefined, { collections: collectionLayer({ mail, people }) })
@@ -302,7 +306,9 @@ it('guests see no restored documents under the numbers of former collections', a
   for await (const chunk of source.export() as unknown as AsyncIterable<Uint8Array>) file.push(chunk)
   await source.close()
 
-  host = await startHost(defineRules({ version: 1, collections: { people, mail }, read: () => [{ people: true }] }))
+  host = await startHost(
+    defineRules({ ...mode, version: 1, collections: { people, mail }, read: () => [{ people: true }] }),
+  )
   const member = host.db as unknown as Database<{ people: typeof people; mail: typeof mail }>
   await member.collections.mail.insert({ id: 1, text: 'secret' })
   const { core } = (await host.guest()) as unknown as { readonly core: typeof host.core }

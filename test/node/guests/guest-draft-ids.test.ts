@@ -6,6 +6,7 @@ import { collection, defineRules } from '../../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { decodeRecord, draftIds } from '../../../src/sync/protocol/draft-ids.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { shownBy } from '../../unit/drafts/device.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -40,13 +41,14 @@ let letPass = (): void => {}
 beforeEach(async () => {
   const passing = new Promise<void>(resolve => (letPass = resolve))
   const rules = defineRules({
+    ...strict,
     version: 1,
     collections,
     async read(who, state) {
       const own = await state.collections.tasks.find({ index: 'byOwner', eq: [who.id] })
       return [{ tasks: { byOwner: [who.id] } }, ...own.map(task => ({ notes: { byTask: [task.id] } }))]
     },
-    calls: { ...calls, wait: () => passing },
+    calls: withAnyArgs({ ...calls, wait: () => passing }),
   })
   host = await startHost(rules)
 })

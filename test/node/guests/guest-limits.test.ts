@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { open } from '../../../platform/node/entry.ts'
 import type { Database } from '../../../src/api/types.ts'
 import type { GuestLimits } from '../../../src/sync/rules/limits.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { RawGuest } from './raw-guest.ts'
 
@@ -17,7 +18,7 @@ afterEach(async () => {
 
 async function start(limits: Partial<GuestLimits>, trustProxy?: readonly string[]): Promise<void> {
   const write = { all: { prefix: [], allow: () => true } }
-  host = await startHost({ version: 1, read: () => [[]], write, guests: { limits } }, undefined, trustProxy)
+  host = await startHost({ ...strict, version: 1, read: () => [[]], write, guests: { limits } }, undefined, trustProxy)
 }
 
 /** Each is another device. */

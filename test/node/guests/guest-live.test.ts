@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules } from '../../../platform/node/entry.ts'
 import type { Database, Transaction } from '../../../src/api/types.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -23,9 +24,10 @@ const calls = {
   change: (tx: InShop, id: string) => tx.collections.orders.update(id, { item: 'table' }),
 }
 const rules = defineRules({
+  ...strict,
   version: 1,
   collections,
-  calls,
+  calls: withAnyArgs(calls),
   read: who => [{ orders: { byOwner: [who.id] } }],
   write: { notes: { prefix: 'note', allow: () => true } },
   guests: { limits: { requestsPerSecond: 1000, writesPerSecond: 1000 } },
@@ -98,7 +100,7 @@ it('a query for one id tells no more of a closed document than get does', async 
 
 it('live results go on after a draft that writes a key which its guest may not read', async () => {
   const tell = (tx: Transaction, text: string): void => tx.put(['mail', text], true)
-  host = await startHost({ version: 1, read: () => [['news']], calls: { tell } })
+  host = await startHost({ ...strict, version: 1, read: () => [['news']], calls: withAnyArgs({ tell }) })
   const guest = await host.guest({ tell })
   const news = guest.live(['news'], state => state.get('news'))
   news.subscribe(() => {})

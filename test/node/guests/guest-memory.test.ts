@@ -10,12 +10,13 @@ import { openGuestCore, type SocketEvents } from '../../../src/sync/client/guest
 import { GuestHost } from '../../../src/sync/server/guest-host.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 import { secret } from '../../support/room-secret.ts'
+import { strict } from '../../support/rule-modes.ts'
 
 it('commits wait while the messages of all guests take more memory than they may', async () => {
   const core = await openLoneCore()
   const db = createDatabase(core, undefined, { live: createLivePage })
   const memoryBytes = 200_000
-  const rules = { version: 1, read: () => [['a']], guests: { limits: { memoryBytes } } }
+  const rules = { ...strict, version: 1, read: () => [['a']], guests: { limits: { memoryBytes } } }
   const rest = { random: nodeRandom, nextTurn, room: 'shop', secret, rulesHash: 'a', report() {} }
   const host = new GuestHost({ db, core, rules, ...rest })
   await host.start()

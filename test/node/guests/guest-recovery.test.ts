@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../platform/node/entry.ts'
 import type { Database, Live } from '../../../src/api/types.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { until } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -15,6 +16,7 @@ const codeOf = ({ error }: Live<unknown>): unknown => (error as { code?: string 
 /** A guest with one live result of each kind. It may read while the key `closed` is absent. */
 async function reader() {
   host = await startHost({
+    ...strict,
     version: 1,
     collections,
     read: async (_who, state) => ((await state.get('closed')) ? [] : [['news'], { notes: true }]),
@@ -67,7 +69,7 @@ it('a rule that throws closes everything until it works again, without a commit'
     if (++runs <= 2) throw new Error('outage')
     return [['news']]
   }
-  host = await startHost({ version: 1, read })
+  host = await startHost({ ...strict, version: 1, read })
   await host.db.put('news', 'old')
   const guest = await host.guest()
   const news = guest.live(['news'], state => state.get('news'))
@@ -81,6 +83,7 @@ it('a rule that throws closes everything until it works again, without a commit'
 it('while a rule is too slow, reads fail with a retryable error, and watches wait', async () => {
   let isSlow = false
   host = await startHost({
+    ...strict,
     version: 1,
     read: async (_who, state) => {
       await state.get('right')

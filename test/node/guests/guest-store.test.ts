@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { defineRules, open } from '../../../platform/node/entry.ts'
 import type { EncryptionKey, Transaction } from '../../../src/api/types.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { type TemporaryFolder, temporaryFolder } from '../cli-kit.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
@@ -16,7 +17,7 @@ let host: TestHost
 let folder: TemporaryFolder
 beforeEach(async () => {
   folder = temporaryFolder()
-  host = await startHost(defineRules({ version: 1, read: () => ['said'], calls: { say } }))
+  host = await startHost(defineRules({ ...strict, version: 1, read: () => [['said']], calls: withAnyArgs({ say }) }))
 })
 afterEach(async () => {
   await host.close()

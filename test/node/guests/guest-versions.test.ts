@@ -9,6 +9,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 
 let host: TestHost
@@ -19,7 +20,10 @@ const orders = collection({ schema, key: 'id' })
 
 it('a host with a new index admits guests when they can use it', async () => {
   let newer: Database | undefined
-  host = await startHost(defineRules({ version: 1, collections: { orders }, read: () => [] }), db => newer ?? db)
+  host = await startHost(
+    defineRules({ ...strict, version: 1, collections: { orders }, read: () => [] }),
+    db => newer ?? db,
+  )
   const member = host.db as unknown as Database<{ orders: typeof orders }>
   await member.transaction(async tx => {
     for (let id = 0; id < 1000; id++) void tx.collections.orders.insert({ id, owner: id % 2 === 0 ? 'ada' : 'bob' })
@@ -30,7 +34,7 @@ it('a host with a new index admits guests when they can use it', async () => {
     live: createLivePage,
   }) as Database
   const read = () => [{ orders: { byOwner: ['ada'] } }]
-  const also = await host.also(defineRules({ version: 2, collections, read }))
+  const also = await host.also(defineRules({ ...strict, version: 2, collections, read }))
   const guest = await open({ name: 'guest', cluster: { guest: also.address }, collections })
   try {
     expect(await guest.collections.orders.count({ index: 'byOwner', eq: ['ada'] })).toBe(500)
@@ -42,7 +46,10 @@ it('a host with a new index admits guests when they can use it', async () => {
 
 it('K18 a new unique index holds for a guest with older code', async () => {
   let newer: Database | undefined
-  host = await startHost(defineRules({ version: 1, collections: { orders }, read: () => [] }), db => newer ?? db)
+  host = await startHost(
+    defineRules({ ...strict, version: 1, collections: { orders }, read: () => [] }),
+    db => newer ?? db,
+  )
   const member = host.db as unknown as Database<{ orders: typeof orders }>
   await member.collections.orders.insertMany(Array.from({ length: 450 }, (_, id) => ({ id, owner: `${id}` })))
   const collections = { orders: collection({ schema, key: 'id', indexes: { owner: { on: ['owner'], unique: true } } }) }
@@ -52,6 +59,7 @@ it('K18 a new unique index holds for a guest with older code', async () => {
   }) as Database
   const also = await host.also(
     defineRules({
+      ...strict,
       version: 2,
       collections,
       read: () => [{ orders: true }],
@@ -90,6 +98,7 @@ const inCents = collection({
   migrate: ({ id, price }) => ({ id: Number(id), price: Number(price) * 100 }),
 })
 const rules = defineRules({
+  ...strict,
   version: 1,
   collections: { lamps: inEuros },
   read: () => [{ lamps: true }],
@@ -121,7 +130,11 @@ it('a host with an older schema takes no documents of newer pages', async () => 
 
 it('the operator of a host hears of documents that cannot be migrated, or contradict an index', async () => {
   const schema = z.object({ id: z.number(), mail: z.string() })
-  const rulesWith = (people: CollectionDefinitions[string]): Rules => ({ version: 1, collections: { people } })
+  const rulesWith = (people: CollectionDefinitions[string]): Rules => ({
+    ...strict,
+    version: 1,
+    collections: { people },
+  })
   host = await startHost(rulesWith(collection({ schema, key: 'id' })))
   const member = host.db as unknown as Database<{ people: ReturnType<typeof collection<typeof schema, 'id'>> }>
   for (const id of [1, 2]) await member.collections.people.insert({ id, mail: 'a@x' })

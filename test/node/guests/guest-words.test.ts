@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { collection } from '../../../src/collections/define.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { startHost } from './guest-kit.ts'
 
 const collections = {
@@ -15,7 +16,9 @@ const collections = {
 
 test('a guest stores texts whose entries would not fit into a message, and searches as it types', async () => {
   const write = { notes: { collection: 'notes', allow: () => true } } as const
-  const host = await startHost(defineRules({ version: 1, collections, read: () => [{ notes: true }], write }))
+  const host = await startHost(
+    defineRules({ ...strict, version: 1, collections, read: () => [{ notes: true }], write }),
+  )
   try {
     const guest = await host.guest(undefined, collections)
     const { notes } = guest.collections
@@ -33,7 +36,9 @@ test('a guest stores texts whose entries would not fit into a message, and searc
 test('searches with several spellings wait for the rate limit', async () => {
   const write = { notes: { collection: 'notes', allow: () => true } } as const
   const guests = { limits: { requestsBurst: 10 } }
-  const host = await startHost(defineRules({ version: 1, collections, read: () => [{ notes: true }], write, guests }))
+  const host = await startHost(
+    defineRules({ ...strict, version: 1, collections, read: () => [{ notes: true }], write, guests }),
+  )
   try {
     const { notes } = (await host.guest(undefined, collections)).collections
     // These words lie between the spellings, so that one page is not enough.

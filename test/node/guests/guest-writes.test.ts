@@ -1,6 +1,7 @@
 /** Guests who write: rules, races, logins, invitations, and blocked guests. */
 
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { z } from 'zod'
 import { defineRules, open, testRules } from '../../../platform/node/entry.ts'
 import { openNodeSocket } from '../../../platform/node/guests/socket.ts'
 import { nodeClock, nodeRandom } from '../../../platform/node/host.ts'
@@ -14,6 +15,7 @@ import { errorAnswer, ForGuest } from '../../../src/sync/protocol/errors.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { usedKeyRows, visitorRows } from '../../../src/sync/server/guest-rows.ts'
 import { OldRows } from '../../../src/sync/server/old-rows.ts'
+import { type Mode, modes, strict } from '../../support/rule-modes.ts'
 import { sleep } from '../../support/waiting.ts'
 import { startHost, type TestHost } from './guest-kit.ts'
 import { issuer, newSigner } from './login-kit.ts'
@@ -21,9 +23,10 @@ import { issuer, newSigner } from './login-kit.ts'
 let host: TestHost
 afterEach(() => host.close())
 
-const shop: Rules = {
+const shopIn = (mode: Mode): Rules => ({
+  ...mode,
   version: 1,
-  read: who => ['seat', ['own', who.id]],
+  read: who => [['seat'], ['own', who.id]],
   write: {
     seats: {
       prefix: ['seat'],
@@ -37,16 +40,21 @@ const shop: Rules = {
         throw new Error('marker')
       },
     },
-    pairs: { prefix: ['pair'], allow: async (_who, _change, read) => (await read.after(['pair', 1])) === 1 },
+    pairs: {
+      prefix: ['pair'],
+      ...(mode.strict && { wholeWrite: true }),
+      allow: async (_who, _change, read) => (await read.after(['pair', 1])) === 1,
+    },
   },
-}
+})
+const shop = shopIn(strict)
 const idOf = (db: Database): string => db.cluster.status().guest!.id
 const forbidden = (text: string) =>
   expect.objectContaining({ code: 'FORBIDDEN', message: expect.stringContaining(text) })
 
 describe('writes of guests', () => {
-  it('U7 need a rule that says true, and name the rule that refuses', async () => {
-    host = await startHost(shop)
+  it.each(modes)('U7 need a rule that says true, and name the rule that refuses (%s)', async (_, mode) => {
+    host = await startHost(shopIn(mode))
     await host.db.put(['seat', 12], null)
     const db = await host.guest()
     const { version } = await db.put(['seat', 12], idOf(db))
@@ -73,6 +81,7 @@ describe('writes of guests', () => {
 
   it('take effect on what the guest itself may read before they are answered', async () => {
     host = await startHost({
+      ...strict,
       version: 1,
       read: async (who, state) => {
         const boards = (await state.get<string[]>(['boards of', who.id])) ?? []
@@ -88,8 +97,8 @@ describe('writes of guests', () => {
     expect(await db.get(['board', 'plans', 1])).toBe('x')
   })
 
-  it('U6 sell the last seat once, however many ask at the same time', async () => {
-    host = await startHost({ ...shop, guests: { limits: { handshakesPerSecond: 1000 } } })
+  it.each(modes)('U6 sell the last seat once, however many ask at the same time (%s)', async (_, mode) => {
+    host = await startHost({ ...shopIn(mode), guests: { limits: { handshakesPerSecond: 1000 } } })
     await host.db.put(['seat', 1], null)
     const guests = await Promise.all(Array.from({ length: 10 }, () => host.guest()))
     const results = await Promise.allSettled(guests.map(db => db.put(['seat', 1], idOf(db))))
@@ -99,8 +108,8 @@ describe('writes of guests', () => {
     for (const result of results) if (result.status === 'rejected') expect(result.reason.message).toContain('not free')
   })
 
-  it('run transactions in the page, whose reads are checked by the host', async () => {
-    host = await startHost(shop)
+  it.each(modes)('run transactions in the page, whose reads are checked by the host (%s)', async (_, mode) => {
+    host = await startHost(shopIn(mode))
     const db = await host.guest()
     const counter = ['own', idOf(db), 'n']
     let runs = 0
@@ -204,9 +213,14 @@ describe('writes of guests', () => {
     await write(next, 1)
   })
 
-  it('name a rule that takes too long, and its limit', async () => {
+  it.each(modes)('name a rule that takes too long, and its limit (%s)', async (_, mode) => {
     const allow = () => new Promise(() => {})
-    host = await startHost({ version: 1, write: { slow: { prefix: 'a', allow } }, guests: { limits: { ruleMs: 20 } } })
+    host = await startHost({
+      ...mode,
+      version: 1,
+      write: { slow: { prefix: 'a', allow } },
+      guests: { limits: { ruleMs: 20 } },
+    })
     const late = {
       code: 'TIMEOUT',
       message: expect.stringMatching(/"slow" has taken longer than 20 ms \(limit ruleMs/),
@@ -243,24 +257,24 @@ it('U12 errors of the host tell a guest whether its write may have taken effect,
   expect(texts.filter(text => text.includes('marker'))).toEqual([])
 })
 
-it('testRules tells which rule decides, why, and what it has read', async () => {
-  host = await startHost(shop)
+it.each(modes)('testRules tells which rule decides, why, and what it has read (%s)', async (_, mode) => {
+  host = await startHost(shopIn(mode))
   const book = (who: string, holder: string | null) => {
     const write = { type: 'put' as const, key: ['seat', 1], value: 'shop:ada' }
-    return testRules(shop, { who, state: [[['seat', 1], holder]], write })
+    return testRules(shopIn(mode), { who, state: [[['seat', 1], holder]], write })
   }
   const free = await book('shop:ada', null)
   expect(free).toMatchObject({ allowed: true, verdicts: [{ rule: 'seats', reads: [['seat', 1]] }] })
   expect(await book('shop:ada', 'shop:bob')).toMatchObject({ allowed: false, rule: 'seats', reason: 'not free' })
   const allow = (_: unknown, { type, value }: { type: string; value: unknown }) => `${type} ${value}`
-  const counted = { version: 1, write: { likes: { prefix: 'likes', allow } } }
+  const counted = { ...mode, version: 1, write: { likes: { prefix: 'likes', allow } } }
   const like = { type: 'add', key: 'likes', delta: 1 } as const
   expect(await testRules(counted, { who: 'a', state: [['likes', 4]], write: like })).toMatchObject({ reason: 'put 5' })
   const write = [{ type: 'delete' as const, key: 'phone' }]
-  expect(await testRules(shop, { who: 'a', write })).toMatchObject({ allowed: false, rule: undefined })
-  await expect(testRules(shop, { who: 'a', write: { type: 'delete', key: ['own', 'broken'] } })).rejects.toThrow(
-    'marker',
-  )
+  expect(await testRules(shopIn(mode), { who: 'a', write })).toMatchObject({ allowed: false, rule: undefined })
+  await expect(
+    testRules(shopIn(mode), { who: 'a', write: { type: 'delete', key: ['own', 'broken'] } }),
+  ).rejects.toThrow('marker')
 })
 
 it('defineRules refuses two rules for the same keys, because only one can decide', async () => {
@@ -268,11 +282,11 @@ it('defineRules refuses two rules for the same keys, because only one can decide
   const allow = () => true
   const write = { one: { prefix: 'seat', allow }, other: { prefix: ['seat'], allow } }
   const refusal = expect.objectContaining({ code: 'VALIDATION', message: expect.stringMatching(/one.*other/) })
-  expect(() => defineRules({ version: 1, write })).toThrow(refusal)
-  defineRules({ version: 1, write: { ...write, other: { prefix: ['seat', 1], allow } } })
+  expect(() => defineRules({ ...strict, version: 1, write })).toThrow(refusal)
+  defineRules({ ...strict, version: 1, write: { ...write, other: { prefix: ['seat', 1], allow } } })
 })
 
-describe('users with a token', () => {
+describe.each(modes)('users with a token (%s)', (_, mode) => {
   const signedIn = async (token: string): Promise<Database> =>
     open({ name: 'guest', cluster: { guest: host.address, token: () => token } })
 
@@ -281,7 +295,12 @@ describe('users with a token', () => {
     const signer = newSigner(undefined)
     const signers = [signer, newSigner(undefined, 'ec'), newSigner(undefined, 'rsa')]
     const login = { issuer, audience: 'shop', jwks: { keys: signers.map(({ jwk }) => jwk) } }
-    host = await startHost({ ...shop, read: who => [['role', String(who.claims.role)]], logins: { shop: login } })
+    host = await startHost({
+      ...shopIn(mode),
+      ...(mode.strict && { claims: z.object({ role: z.string().optional() }) }),
+      read: who => [['role', String(who.claims.role)]],
+      logins: { shop: login },
+    })
     await host.db.put(['role', 'clerk'], 'welcome')
     for (const { token } of signers) {
       const db = await signedIn(token({ role: 'clerk' }))
@@ -304,7 +323,7 @@ describe('users with a token', () => {
   it('stay blocked with a token of another kind, unless a newer one is known to be newer', async () => {
     const expiresMs = Date.now() + 600_000
     const authenticate = async (token: string) => ({ sub: 'ada', claims: JSON.parse(token), expiresMs })
-    host = await startHost({ ...shop, authenticate })
+    host = await startHost({ ...shopIn(mode), authenticate })
     const db = await signedIn('{}')
     expect(idOf(db)).toBe('token:ada')
     await db.close()
@@ -314,7 +333,7 @@ describe('users with a token', () => {
   })
 
   it('are invited by any member, and blocked with everything that they have open', async () => {
-    host = await startHost(shop)
+    host = await startHost(shopIn(mode))
     const token = await host.invite({ sub: 'ada', claims: { table: 4 } })
     const db = await signedIn(token)
     expect(idOf(db)).toBe('invite:ada')

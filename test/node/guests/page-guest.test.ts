@@ -4,6 +4,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { open } from '../../../platform/browser/page/entry.ts'
 import type { Transaction } from '../../../src/api/types.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { startHost } from './guest-kit.ts'
 
 afterEach(() => {
@@ -28,7 +29,7 @@ function startPage(page: object): WebSocket[] {
 
 it('a guest whose outbox does not open leaves its host', async () => {
   const sockets = startPage({ locks: { request: () => Promise.reject(new Error('refused')) } })
-  const host = await startHost({ version: 1, read: () => ['shop'] })
+  const host = await startHost({ ...strict, version: 1, read: () => [['shop']] })
   try {
     const mutators = { order: () => {} }
     const opening = open({ name: 'app', cluster: { guest: host.address }, mutators })
@@ -43,9 +44,10 @@ it('a guest whose outbox does not open leaves its host', async () => {
 it('a page without TLS, which has no locks, sends drafts, too', async () => {
   startPage({})
   const host = await startHost({
+    ...strict,
     version: 1,
-    read: () => ['shop'],
-    calls: { order: (tx: Transaction) => tx.put('shop', 1) },
+    read: () => [['shop']],
+    calls: withAnyArgs({ order: (tx: Transaction) => tx.put('shop', 1) }),
   })
   try {
     const db = await open({ name: 'app', cluster: { guest: host.address }, mutators: { order: () => {} } })

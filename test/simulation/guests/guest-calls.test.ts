@@ -6,15 +6,17 @@ import { isHarmonyError } from '../../../src/base/errors.ts'
 import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const rules = defineRules({
+  ...strict,
   version: 1,
   guests: { limits: { bytesPerDay: 1000 } },
   calls: {
-    count: async (tx: Transaction) => tx.put('n', ((await tx.get<number>('n')) ?? 0) + 1),
-    hang: () => new Promise<void>(() => {}),
-    fill: (tx: Transaction) => tx.put('all', 'x'.repeat(2000)),
+    count: { args: null, run: async (tx: Transaction) => tx.put('n', ((await tx.get<number>('n')) ?? 0) + 1) },
+    hang: { args: null, run: () => new Promise<void>(() => {}) },
+    fill: { args: null, run: (tx: Transaction) => tx.put('all', 'x'.repeat(2000)) },
   },
 })
 

@@ -13,11 +13,13 @@ import { Recorder } from '../../../tools/checkers/recorder.ts'
 import { listWorkload } from '../../../tools/runs/workloads/lists.ts'
 import { Bank } from '../../../tools/runs/workloads/sums.ts'
 import { GivenUp } from '../../../tools/runs/workloads/workload.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const many = 1e6
 /** Guests may do everything that members do, except for locks. */
 const rules: Rules = {
+  ...strict,
   version: 1,
   read: () => [[]],
   write: { all: { prefix: [], allow: () => true } },

@@ -11,6 +11,7 @@ import { makeIdentity } from '../../../src/mesh/identity.ts'
 import { errorAnswer } from '../../../src/sync/protocol/errors.ts'
 import type { Login, Rules } from '../../../src/sync/rules/rules.ts'
 import { keysOfInvitations, signedIn } from '../../../src/sync/server/logins.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
@@ -30,7 +31,7 @@ export async function runForgeries(): Promise<readonly string[]> {
   const login: Login = { issuer: 'a', audience: 'b', jwks: keysOfInvitations(visitor.publicKey) }
   const token = `${part({ alg: 'none' })}.${part({ iss: 'a', aud: 'b', sub: 'ada', exp: 60 })}.`
   const signingIn = signedIn(token, {
-    rules: { version: 1, logins: { login } },
+    rules: { ...strict, version: 1, logins: { login } },
     inviteKeys: () => keysOfInvitations(visitor.publicKey),
     tokens: createTokenVerifier(() => {}),
     clock: { wall: () => 0 },
@@ -44,7 +45,7 @@ export async function runForgeries(): Promise<readonly string[]> {
   const cluster = simulate('forgeries')
   const [peer] = (await cluster.peers(1)) as [SimulatedPeer]
   const world = new GuestWorld(cluster, 'forgeries')
-  const rules: Rules = { version: 1, read: () => [[]], write: { all: { prefix: [], allow: () => true } } }
+  const rules: Rules = { ...strict, version: 1, read: () => [[]], write: { all: { prefix: [], allow: () => true } } }
   await cluster.run(world.serve(peer, rules))
   const { db } = await cluster.run(world.guest())
 

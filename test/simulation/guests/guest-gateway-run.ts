@@ -22,6 +22,7 @@ import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { decodeHostMessage } from '../../../src/sync/protocol/answers.ts'
 import type { Rules, WriteRule } from '../../../src/sync/rules/rules.ts'
+import { modeOf, withAnyArgs } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 /** Only errors of the system have it. */
@@ -98,7 +99,15 @@ export async function runGateway(seed: number): Promise<{ violations: string[]; 
   const approved: unknown[] = []
   const allow: WriteRule['allow'] = (_who, { value }) =>
     random.chance(0.2) ? misbehave(random, 'no') : approved.push(value) > 0
+  const calls = {
+    wild: (_tx: Transaction, argument: unknown) => misbehave(random, argument),
+    async put(tx: Transaction<typeof collections>, [name, document]: [string, never]) {
+      approved.push(await tx.collections[name]!.put(document))
+    },
+  }
+  const mode = modeOf(seed)
   const rules: Rules = {
+    ...mode,
     version: 1,
     collections,
     read: () => [['count']],
@@ -106,12 +115,7 @@ export async function runGateway(seed: number): Promise<{ violations: string[]; 
       ...Object.fromEntries(names.slice(0, -1).map(name => [name, { collection: name, allow }])),
       count: { prefix: 'count', allow: () => true },
     },
-    calls: {
-      wild: (_tx: Transaction, argument: unknown) => misbehave(random, argument),
-      async put(tx: Transaction<typeof collections>, [name, document]: [string, never]) {
-        approved.push(await tx.collections[name]!.put(document))
-      },
-    },
+    calls: mode.strict ? withAnyArgs(calls) : calls,
     guests: { limits: { writesPerSecond: many, requestsPerSecond: many, bytesPerDay: 1e9, messageBytes: many } },
   }
 

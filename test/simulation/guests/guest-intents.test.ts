@@ -17,6 +17,7 @@ import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { codeOf } from '../../support/outcomes.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 let drawn = 0
@@ -61,6 +62,7 @@ async function scene(role: Role, more: Partial<Rules>) {
     return rule.allow(...given)
   }
   const rules = {
+    ...strict,
     version: 1,
     collections,
     access: () => role,

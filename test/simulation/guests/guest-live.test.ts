@@ -14,6 +14,7 @@ import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import type { GuestLimits } from '../../../src/sync/rules/limits.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { advance, GuestWorld } from './guest-world.ts'
 
 const tasks = collection({
@@ -36,9 +37,10 @@ async function scene(limits: Partial<GuestLimits> = {}, ids = ['a', 'b'], seed =
   const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, seed)
   const rules = defineRules({
+    ...strict,
     version: 1,
     collections,
-    calls: mutators,
+    calls: withAnyArgs(mutators),
     authenticate: async sub => ({ sub, expiresMs: 1e15, claims: {} }),
     read: who => (who.id.startsWith('token:') ? [{ tasks: true }, ['n']] : []),
     write: { tasks: { collection: 'tasks', allow: () => true } },

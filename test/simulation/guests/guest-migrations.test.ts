@@ -5,6 +5,7 @@ import { simulate } from '../../../platform/simulation/cluster.ts'
 import { collection } from '../../../src/collections/define.ts'
 import type { Draft } from '../../../src/index.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { type App, nextApp } from '../laws/model/app.ts'
 import type { Field } from '../laws/model/schema.ts'
 import type { Fields } from '../laws/model/values.ts'
@@ -35,7 +36,10 @@ test('a guest is told for good that a document cannot be migrated, and nothing o
   const world = new GuestWorld(cluster, 'migrations')
   const write = { all: { collection: 'lamps', allow: () => true } }
   await cluster.run(
-    world.serve(host as never, defineRules({ version: 1, collections, read: () => [{ lamps: true }], write })),
+    world.serve(
+      host as never,
+      defineRules({ ...strict, version: 1, collections, read: () => [{ lamps: true }], write }),
+    ),
   )
   const { db } = await cluster.run(world.guest(collections))
   for (const writing of [db.collections.lamps.put({ id: 1 }), db.collections.lamps.delete(1)]) {
@@ -60,7 +64,7 @@ test('a guest reads its own documents by an index, although that of another user
   await cluster.run(older!.db.collections.notes.insertMany(['ada', 'bob'].map((owner, id) => ({ id, owner }))))
   const collections = release(2)
   const world = new GuestWorld(cluster, 'migrations')
-  const rules = defineRules({ version: 1, collections, read: () => [{ notes: { byOwner: ['bob'] } }] })
+  const rules = defineRules({ ...strict, version: 1, collections, read: () => [{ notes: { byOwner: ['bob'] } }] })
   await cluster.run(world.serve(host as never, rules))
   const { notes } = (await cluster.run(world.guest(collections))).db.collections
   const own = { index: 'byOwner', eq: ['bob'] } as const

@@ -12,6 +12,7 @@ import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { type Mode, strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { advance, GuestWorld } from './guest-world.ts'
 
 const schema = z.object({
@@ -39,18 +40,20 @@ export interface Setting {
   readonly opens: true | object
   readonly hasDrafts?: boolean
   readonly seed?: number
+  readonly mode?: Mode
 }
 
-export async function planScene({ indexes, opens, hasDrafts = false, seed = 0 }: Setting) {
+export async function planScene({ indexes, opens, hasDrafts = false, seed = 0, mode = strict }: Setting) {
   const collections = { tasks: collection({ schema, key: 'id', indexes: indexes as never }) } as unknown as Loose
   const cluster = simulate(`plans ${seed}`)
   const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, `${seed}`)
   const rules = defineRules({
+    ...mode,
     version: 1,
     collections,
-    calls: mutators,
-    read: () => [{ tasks: opens as true }, 'note'],
+    calls: withAnyArgs(mutators),
+    read: () => [{ tasks: opens as true }, ['note']],
     write: { notes: { prefix: 'note', allow: () => true } },
     guests: { limits: { requestsPerSecond: 1e6, requestsBurst: 1e6 } },
   })

@@ -8,6 +8,7 @@ import type { Op } from '../../../src/api/types.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { modeOf } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const note = ['board', 'note']
@@ -20,6 +21,7 @@ export async function runRights(seed: number): Promise<{ violations: string[]; s
   const [member, host] = (await cluster.peers(2)) as [SimulatedPeer, SimulatedPeer]
   const world = new GuestWorld(cluster, `${seed}`)
   const rules = defineRules({
+    ...modeOf(seed),
     version: 1,
     read: async (_who, read) => {
       const isOpen = await read.get('open')

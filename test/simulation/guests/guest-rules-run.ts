@@ -13,6 +13,7 @@ import { decodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { decodeValue } from '../../../src/core-ports/encoding/value-decode.ts'
 import { type CoreBatch, unpackBatches } from '../../../src/core-ports/watch-batches.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { type Mode, modeOf } from '../../support/rule-modes.ts'
 import { GuestWorld, type SimulatedGuest } from './guest-world.ts'
 
 const seats = 6
@@ -37,9 +38,10 @@ const isAllowed = (version: number, who: string, next: Seat | undefined, before:
 
 const gateOf = (seat: KeyPart | undefined): Key => ['gate', Number(seat) % gates]
 
-const rulesOf = (version: number): Rules => ({
+const rulesOf = (version: number, mode: Mode): Rules => ({
+  ...mode,
   version,
-  read: who => ['seat', ['log', who.id], ['once', who.id]],
+  read: who => [['seat'], ['log', who.id], ['once', who.id]],
   write: {
     seats: {
       prefix: 'seat',
@@ -80,7 +82,7 @@ export async function runRules(seed: number): Promise<RulesRun> {
 
   const world = new GuestWorld(cluster, `${seed}`)
   let version = 1
-  const serve = (peer: SimulatedPeer): Promise<void> => world.serve(peer, rulesOf(version))
+  const serve = (peer: SimulatedPeer): Promise<void> => world.serve(peer, rulesOf(version, modeOf(seed)))
   await cluster.run(Promise.all(hosts.map(serve)))
   const guests = await cluster.run(Promise.all([world.guest(), world.guest(), world.guest()]))
 

@@ -14,6 +14,7 @@ import { Connection } from '../../../src/sync/client/connection.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { advance, GuestWorld } from './guest-world.ts'
 
@@ -55,9 +56,10 @@ async function board({ rights = 'all', count = 8, seed = 0, hasDrafts = true } =
   const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, `${seed}`)
   const rules = defineRules({
+    ...strict,
     version: 1,
     collections,
-    calls: mutators,
+    calls: withAnyArgs(mutators),
     authenticate: async sub => ({ sub, expiresMs: 1e15, claims: {} }),
     async read(who, state) {
       if (who.id !== 'token:ada') return { projects: true }

@@ -23,6 +23,7 @@ import { decodeHostMessage } from '../../../src/sync/protocol/answers.ts'
 import { encodeRequest, type GuestRequest, helloType, proofType } from '../../../src/sync/protocol/requests.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import type { Mode } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const orders = collection({
@@ -37,7 +38,7 @@ const marker = 'marker'
 const keysOfAKind = 12
 
 const many = 1e6
-const lenient = defineRules({
+const shop = defineRules({
   version: 1,
   collections,
   read: who => [['seat'], { orders: { byOwner: [who.id] } }],
@@ -57,8 +58,6 @@ const lenient = defineRules({
     limits: { requestsPerSecond: many, requestsBurst: many, writesPerSecond: many, writesBurst: many, snapshots: many },
   },
 })
-
-const strict = defineRules({ ...lenient, strict: true, access: 'guest', visitors: true })
 
 interface Received {
   /** The messages by the request that they answer, or by the watch whose commits they have. */
@@ -261,8 +260,8 @@ export interface SecretsRun {
   readonly answers: number
 }
 
-export async function runSecrets(seed: number, isStrict = false): Promise<SecretsRun> {
-  const rules = isStrict ? strict : lenient
+export async function runSecrets(seed: number, mode: Mode): Promise<SecretsRun> {
+  const rules = { ...mode, ...shop }
   const one = await received(rules, seed, false)
   const other = await received(rules, seed, true)
   const violations: string[] = []

@@ -7,12 +7,14 @@ import { collection } from '../../../src/collections/define.ts'
 import { behindAll, prefixOf } from '../../../src/collections/format/layout.ts'
 import type { Core } from '../../../src/core-ports/ports.ts'
 import { defineRules } from '../../../src/sync/rules/typed-rules.ts'
+import { strict } from '../../support/rule-modes.ts'
 import { GuestWorld } from './guest-world.ts'
 
 const schema = z.object({ id: z.string(), owner: z.string() })
 const diaries = collection({ schema, key: 'id', indexes: { byOwner: ['owner'] } })
 const news = collection({ schema, key: 'id' })
 const rules = defineRules({
+  ...strict,
   version: 1,
   collections: { diaries, news },
   read: () => [{ diaries: { byOwner: ['ada'] }, news: true }],
@@ -88,6 +90,7 @@ test('admits guests again when the rules of the room are known, and only if they
 test('a transaction of a guest that has read the former data is not committed in the room', async () => {
   const { cluster, world, room, host, there, own } = await meeting()
   const open = defineRules({
+    ...strict,
     version: 2,
     read: () => [['stock']],
     write: { stock: { prefix: ['stock'], allow: () => true } },

@@ -1,5 +1,6 @@
 /** Guests in simulated clusters, whose hosts die, and whose rules change. */
 import { expect, it } from 'vitest'
+import { modes } from '../../support/rule-modes.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { runClients } from './guest-clients-run.ts'
 import { runForgeries } from './guest-forgeries-run.ts'
@@ -21,21 +22,18 @@ it('commits of guests are allowed by the rules in force in the state before them
   expect(refused).toBeGreaterThan(0)
 })
 
-it.each([false, true])(
-  'guests get the same bytes from databases that differ in what is closed (strict: %s)',
-  async isStrict => {
-    let all = 0
-    for (const seed of seedsOf(2, 500)) {
-      const { violations, answers } = await runSecrets(seed, isStrict)
-      expect(violations, `seed ${seed}`).toEqual([])
-      all += answers
-    }
-    expect(all).toBeGreaterThan(10)
-  },
-)
+it.each(modes)('guests get the same bytes from databases that differ in what is closed (%s)', async (_, mode) => {
+  let all = 0
+  for (const seed of seedsOf(2, 500)) {
+    const { violations, answers } = await runSecrets(seed, mode)
+    expect(violations, `seed ${seed}`).toEqual([])
+    all += answers
+  }
+  expect(all).toBeGreaterThan(10)
+})
 
-it('U12 U19 the plans of queries tell a guest nothing of what is closed to it', async () => {
-  for (const seed of seedsOf(2, 200)) expect(await runSecretPlans(seed), `seed ${seed}`).toEqual([])
+it.each(modes)('U12 U19 the plans of queries tell a guest nothing of what is closed to it (%s)', async (_, mode) => {
+  for (const seed of seedsOf(2, 200)) expect(await runSecretPlans(seed, mode), `seed ${seed}`).toEqual([])
 })
 
 it('U13 guests get no version in which they did not have the right', async () => {

@@ -19,6 +19,7 @@ import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { MemberLimits } from '../../../src/sync/rules/limits.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
 import { resultRows } from '../../../src/sync/server/call-results.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { sleepIn } from '../../support/virtual-time.ts'
 import { runDrained } from '../drained-run.ts'
 import { GuestWorld } from './guest-world.ts'
@@ -36,7 +37,7 @@ const calls = {
   async append(tx: Transaction, n: number) {
     const log = (await tx.get<number[]>('log')) ?? []
     tx.put('log', [...log, n])
-    if (n === 0 && log.length === 2) throw new Error('not now')
+    if (n === 0 && log.length === 2) throw tx.abort('not now')
     return log.length
   },
   versionOfLog: async (tx: Transaction) => (await tx.getEntry('log'))?.version,
@@ -50,7 +51,15 @@ async function scene(more: Partial<Rules>) {
   const [host] = (await cluster.peers(1, { collections })) as unknown as [SimulatedPeer]
   const world = new GuestWorld(cluster, 'pipelined writes')
   world.latencyMs = roundTripMs / 2
-  const rules = { version: 1, collections, calls, access: () => 'member', ...more } as Rules
+  const rules = {
+    ...strict,
+    version: 1,
+    collections,
+    calls: withAnyArgs(calls),
+    access: () => 'member',
+    ...more,
+    members: { write: 'allow', ...more.members },
+  } as Rules
   await cluster.run(world.serve(host, rules))
   const { clock } = cluster.world.process('test').platform
   const random = seededRandom('pages')

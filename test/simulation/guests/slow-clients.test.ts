@@ -13,6 +13,7 @@ import type { Device, GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
 import { Replica } from '../../../src/sync/replica/replica.ts'
 import type { Rules } from '../../../src/sync/rules/rules.ts'
+import { strict, withAnyArgs } from '../../support/rule-modes.ts'
 import { ShapedLine } from '../shaped-line.ts'
 import { GuestWorld } from './guest-world.ts'
 
@@ -32,12 +33,13 @@ async function scene() {
   const line = new ShapedLine(world, clock, { bytesPerMs: 62.5, roundTripMs: 300 })
   const limits = { valueBytes: 16 * mebibyte, messageBytes: 17 * mebibyte, bytesPerDay: 1e9 }
   const rules: Rules = {
+    ...strict,
     version: 1,
     authenticate: async token => ({ sub: token.split(' ')[0]!, expiresMs: Number(token.split(' ')[1]) }),
     access: async (who, db) => !(await db.get('removed')) && (who.id === 'token:member' ? 'member' : 'guest'),
     read: () => [[]],
     write: { all: { prefix: [], allow: () => true } },
-    calls: mutators,
+    calls: withAnyArgs(mutators),
     guests: { limits },
   }
   await cluster.run(world.serve(host, rules))

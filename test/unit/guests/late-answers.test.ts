@@ -32,6 +32,7 @@ import { GuestWatches, type Rights } from '../../../src/sync/server/guest-watche
 import type { OwnTurns } from '../../../src/sync/server/own-turns.ts'
 import { SharedWatches } from '../../../src/sync/server/shared-watches.ts'
 import { WorkTime } from '../../../src/sync/server/work-time.ts'
+import { modes, strict } from '../../support/rule-modes.ts'
 
 const room = makeIdentity(new Uint8Array(32).fill(1))
 const visitor = { id: 'visitor:1', claims: {} }
@@ -236,18 +237,21 @@ describe('the health of a guest', () => {
   })
 })
 
-it('a write of many operations leaves the event loop to others while the rules decide', async () => {
-  let nowMs = 0
-  let turnsTaken = 0
-  const clock = { now: () => ++nowMs, after: () => () => {} }
-  const turns = { take: async () => void turnsTaken++ } as unknown as OwnTurns
-  const { pause } = new WorkTime({ clock, limits: defaultLimits, turns, tenant: [] }, new Budget(1, 1, 0))
-  const rules = { version: 1, write: { all: { prefix: [], allow: () => true } } }
-  const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
-  const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause, dryRun: async () => {} }
-  await new WriteRules({ rules, limits: defaultLimits, clock, report: () => {} }).decide(write)
-  expect(turnsTaken).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
-})
+it.each(modes)(
+  'a write of many operations leaves the event loop to others while the rules decide (%s)',
+  async (_, mode) => {
+    let nowMs = 0
+    let turnsTaken = 0
+    const clock = { now: () => ++nowMs, after: () => () => {} }
+    const turns = { take: async () => void turnsTaken++ } as unknown as OwnTurns
+    const { pause } = new WorkTime({ clock, limits: defaultLimits, turns, tenant: [] }, new Budget(1, 1, 0))
+    const rules = { ...mode, version: 1, write: { all: { prefix: [], allow: () => true } } }
+    const ops = Array.from({ length: 100 }, (_, i) => ({ type: 'delete' as const, key: encodeKey(i) }))
+    const write = { who: { id: 'a', claims: {} }, ops, state: {} as Reader, pause, dryRun: async () => {} }
+    await new WriteRules({ rules, limits: defaultLimits, clock, report: () => {} }).decide(write)
+    expect(turnsTaken).toBeGreaterThan(ops.length / (2 * defaultLimits.turnMs))
+  },
+)
 
 it('a guest gives back what its host has opened too late', async () => {
   const requests: GuestRequest[] = []
@@ -315,7 +319,7 @@ it('a call whose function is always too slow is refused in the end, but not by a
   let end = (): void => {}
   const slow = () => new Promise<void>(resolve => (end = resolve))
   const tx = { defaults: {}, rollback: async () => end() } as unknown as CoreTransaction
-  const rules = { version: 1, calls: { slow } }
+  const rules = { ...strict, version: 1, calls: { slow: { args: null, run: slow } } }
   const calls = new GuestCalls({ rules, limits: defaultLimits, clock, report: () => {} })
   const call = {
     type: 'call',
