@@ -1,6 +1,6 @@
 /**
- * A peer that has joined with `servers: N`. The number is neither stored nor sent, so the rules hold
- * once all servers declare it.
+ * A peer that has joined with `servers: N`. The number is neither stored nor sent, so the rules
+ * hold once all servers declare it.
  *
  * SERVERS1  A newcomer creates the room, or enters a cluster without a linked server, only while N
  *       newcomer servers are linked, itself included. An empty one never creates it beside a server
@@ -86,7 +86,9 @@ export class DeclaredServers {
     return this.lastShown !== before
   }
 
-  /** SERVERS4, for a join. Later, a change that spares this peer's vote does not make it unready. */
+  /**
+   * SERVERS4, for a join. Later, a change that spares this peer's vote does not make it unready.
+   */
   get isSeated(): boolean {
     if (this.count === 0) return true
     const spaces = this.parts.spaces()
@@ -102,8 +104,10 @@ export class DeclaredServers {
     const home = configurationOf(this.parts.home())
     const isSpare = !home.voters.includes(links.self)
     const isHere = (id: PeerId): boolean => id === links.self || isReachable(links, id)
+    // Five servers that declare three get five votes, and the operator may know of only three.
+    const maySpareOne = (voters: readonly PeerId[]): boolean => 2 * (voters.filter(isHere).length - 1) > voters.length
     const hasPlace = ({ voters, outgoing }: Configuration): boolean =>
-      voters.length >= this.count &&
+      (voters.length === this.count || (voters.length > this.count && maySpareOne(voters))) &&
       [voters, outgoing].every(half => (isSpare ? half.every(isHere) : half.length === 0 || half.includes(links.self)))
     if (!hasPlace(home)) return false
     return [...spaces.directory.spaces.byName.values()].every(row => {

@@ -10,7 +10,9 @@ import type { Configuration } from '../../raft/types.ts'
 /** What a member last said about itself; undefined if this peer has never been linked to it. */
 export type About = (id: PeerId) => Pick<Advert, 'kind' | 'server' | 'domain'> | undefined
 
-/** Voters that never speak, and so keep a majority large (PILOT11, SERVERS3). No key has such an id. */
+/**
+ * Voters that never speak, and so keep a majority large (PILOT11, SERVERS3). No key has such an id.
+ */
 export const vacantVoters = [peerId('0'.repeat(32)), peerId('1'.padStart(32, '0'))] as const
 
 export const isVacant = (id: PeerId): boolean => vacantVoters.includes(id)

@@ -1,4 +1,6 @@
-/** `servers: N` where the seeded operator does not go: other data, other options, and the messages. */
+/**
+ * `servers: N` where the seeded operator does not go: other data, other options, and the messages.
+ */
 import { describe, expect, it } from 'vitest'
 import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { JoinOptions } from '../../../src/api/types.ts'
@@ -139,6 +141,33 @@ describe('SERVERS3', () => {
     await start([second, d])
     await ready(first, second, d)
     expect(d.db.cluster.members().map(({ role }) => role)).toEqual(['voter', 'voter', 'voter'])
+  })
+
+  it('a machine that is replaced twice in a row adds no votes', async () => {
+    const { cluster, a, b, c, start, ready, three } = site()
+    await three()
+    const replaced = [a, b, c].find(({ db }) => db.cluster.status().role === 'follower')!
+    for (let round = 0; round < 2; round++) {
+      replaced.crash()
+      replaced.wipe()
+      await start([replaced])
+      await cluster.advance(500)
+    }
+    await ready(a, b, c)
+    expect(votesOf(a)).toBe(3)
+  })
+
+  it('three of five voters are ready only once they have three votes again', async () => {
+    const { cluster, a, b, c, d, e, start, ready, three } = site()
+    await three()
+    await start([d, e])
+    await advanceUntil(cluster, () => votesOf(c) === 5)
+    for (const old of [a, b]) await old.close()
+    await cluster.advance(100)
+    await ready(c, d, e)
+    c.crash()
+    await cluster.advance(5000)
+    expect(await cluster.run(d.db.get('seat'))).toBe('ada')
   })
 
   it('a witness and a new link are refused', async () => {

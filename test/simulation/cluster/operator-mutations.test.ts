@@ -2,13 +2,13 @@
 import { afterAll, expect, it } from 'vitest'
 import { bundle, type Mutation, removeBundles } from '../../support/mutated-bundle.ts'
 import { firstBroken } from '../seeds.ts'
-import type * as Run from './operator-run.ts'
+import { operate } from './operator-run.ts'
 
 const rules = 'src/cluster/voters/declared-servers.ts'
 
 const mutations: Record<string, Mutation & { readonly seed: number }> = {
   SERVERS1: {
-    seed: 1,
+    seed: 47,
     file: 'src/cluster/life/machine.ts',
     edits: [['if (servers === undefined) return false', 'return false']],
   },
@@ -21,14 +21,16 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
       ['|| this.servers.count > 0', ''],
     ],
   },
-  SERVERS4: { seed: 1, file: rules, edits: [['if (!hasPlace(home)) return false', 'return true']] },
+  SERVERS4: { seed: 9, file: rules, edits: [['if (!hasPlace(home)) return false', 'return true']] },
 }
 
 afterAll(removeBundles)
 
 it.each(Object.entries(mutations))('a law needs %s', async (_, mutation) => {
-  const { operate }: typeof Run = await import(await bundle('test/simulation/cluster/operator-run.ts', mutation))
-  const { what, seed } = await firstBroken(300, operate, mutation.seed)
-  console.log(_, seed, what)
+  const mutated: { operate: typeof operate } = await import(
+    await bundle('test/simulation/cluster/operator-run.ts', mutation)
+  )
+  const { what, seed } = await firstBroken(300, mutated.operate, mutation.seed)
   expect(what).toMatch(/^law \d/)
+  expect(await operate(seed)).toEqual([])
 })

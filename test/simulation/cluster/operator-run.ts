@@ -70,7 +70,14 @@ class Operator {
   }
 
   private say(text: string): void {
-    if (this.laws.broken.length === 0) this.story.push(`${(this.cluster.nowMs / 1000).toFixed(2)} s: ${text}`)
+    const votes = [...this.running].map(one =>
+      insideOf(one)!
+        .progress()
+        .raft.configuration.voters.map(id => id.slice(0, 4))
+        .join(),
+    )
+    const line = `${(this.cluster.nowMs / 1000).toFixed(2)} s: ${text}; voters: ${[...new Set(votes)].join(' or ')}`
+    if (this.laws.broken.length === 0) this.story.push(line)
   }
 
   private readonly isReady = (server: SimulatedPeer): boolean =>
