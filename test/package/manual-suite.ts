@@ -1,4 +1,6 @@
-/** Compiles the examples of a manual against the build in dist/, and runs those for Node or a shell. */
+/**
+ * Compiles the examples of a manual against the build in dist/, and runs those for Node or a shell.
+ */
 import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

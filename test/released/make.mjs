@@ -22,7 +22,7 @@
  *   imports.br     its unfinished imports (`make-imports.ts`)
  *   operators.br   its waiting drafts with operators (`make-operators.ts`)
  *   passages.br    its drafts with authors, and its devices between two rooms (`make-passages.ts`)
- *   steps.br       waiting upserts of `market.ts`, its declared steps and strict host (`make-steps.ts`)
+ *   steps.br       upserts, declared steps and the strict host of `market.ts` (`make-steps.ts`)
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   browser.br     the code for browsers

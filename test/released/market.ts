@@ -1,6 +1,6 @@
 /**
- * A fifth application, as its author wrote it for release 0.7: a market with upserts, declared steps
- * and strict rules. Version 2 renames and converts, and version 3 derives and drops.
+ * A fifth application, as its author wrote it for release 0.7: a market with upserts, declared
+ * steps and strict rules. Version 2 renames and converts, and version 3 derives and drops.
  */
 import { z } from 'zod'
 import type * as node from '../../platform/node/entry.ts'
@@ -27,7 +27,15 @@ export type Version = keyof typeof schemas
 
 type Schema<V extends Version> = (typeof schemas)[V]
 type Items<V extends Version> = {
-  items: node.CollectionDefinition<z.output<Schema<V>>, z.input<Schema<V>>, string, unknown, unknown, unknown, 'id'>
+  items: node.CollectionDefinition<
+    z.output<Schema<V>>,
+    z.input<Schema<V>>,
+    string,
+    { index?: 'price' },
+    unknown,
+    unknown,
+    'id'
+  >
 }
 type Tx = node.Transaction<Items<Version>>
 

@@ -39,7 +39,7 @@ export const basic = {
     guests/cursors guests/error-details guests/guest-drafts guests/guest-queue guests/host-documents
     guests/late-answers guests/own-turns guests/quotas
     integrations/bindings integrations/cluster-view integrations/devtools/format integrations/opening
-    integrations/opening-hook
+    integrations/opening-hook integrations/field-hook
     live/documents live/equal-results live/live live/retries
     network/frames network/handshake network/mesh network/mesh-adverts network/mesh-strangers network/noise
     network/outbox network/own-signaling network/pipes network/proxies network/public-places network/pulse
@@ -69,6 +69,7 @@ export const basic = {
     network/bad-messages presence/presence raft/cluster raft/once rooms/offline rooms/quick-join
     timers/merged-timers transactions/bank witnesses/witness-races`,
   node: `
+    api/closing collections/app-upgrade rules/strict-app
     backups/backup cli/cli-shell cluster/open-cluster cluster/recover guests/guest-live guests/guests hosts/host
     hosts/test-host integrations/keyv integrations/vite-open-calls members/hosted-members storage/crash
     timers/timers`,

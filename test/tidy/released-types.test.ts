@@ -1,4 +1,7 @@
-/** From 0.7 on, the types of each release stay as they are. `type-changes.ts` says what may be added. */
+/**
+ * From 0.7 on, the types of each release stay as they are. `type-changes.ts` says what may be
+ * added.
+ */
 import ts from 'typescript'
 import { describe, expect, it } from 'vitest'
 import { releasesWith } from '../released/fixture.ts'

@@ -2,8 +2,8 @@
  * Compares the exports of a release with those of this build, type by type.
  *
  * An app may read, pass and implement each type that it can reach, so each must stay the same.
- * Only these may be added: exports, optional members and parameters, members of classes, error codes
- * and events. Assignability would be too weak a test: it accepts a lost option, compares the
+ * Only these may be added: exports, optional members and parameters, members of classes, error
+ * codes and events. Assignability would be too weak a test: it accepts a lost option, compares the
  * parameters of methods in either direction, and gives up on most generic types.
  */
 import ts from 'typescript'

@@ -55,7 +55,7 @@ export interface LifeOptions extends PeerOptions {
   readonly awaitsRoom?: () => boolean
   /** See `PeerHost.hasNothing`. */
   readonly hasNothing?: () => boolean
-  readonly expectedServers?: PeerHost['expectedServers']
+  readonly expectedServers?: () => number | undefined
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
   /** A forked peer has given up its history for that of the room. */

@@ -1,3 +1,4 @@
+// @vitest-environment-options { "isolated": "hosts/test-host" }
 import { describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { collection, defineRules, type Rules, type Transaction, testRules } from '../../../platform/node/entry.ts'

@@ -1,4 +1,6 @@
-/** Node peers without the option `servers`: clean stops, and the health of a peer that still looks. */
+/**
+ * Node peers without the option `servers`: clean stops, and the health of a peer that still looks.
+ */
 import { expect } from 'vitest'
 import type { Database, JoinOptions } from '../../../src/api/types.ts'
 import { secret } from '../../support/room-secret.ts'

@@ -1,3 +1,4 @@
+// @vitest-environment-options { "isolated": "api/page-options" }
 import { afterEach, expect, it, vi } from 'vitest'
 import { open } from '../../../platform/browser/page/open-on-demand.ts'
 

@@ -2,6 +2,7 @@
  * `useField` over a database, as `docs/guides/text-fields.md` teaches it. The components render
  * nothing, so the caret and input methods are left to the tests in browsers.
  */
+// @vitest-environment-options { "isolated": "integrations/field-hook" }
 import { createElement, StrictMode, useEffect } from 'react'
 import { flushSync } from 'react-dom'
 import { createRoot } from 'react-dom/client'
