@@ -83,7 +83,11 @@ class Comparison {
 
   private typeParameters(...declarations: [then: ts.Node | undefined, now: ts.Node | undefined]): Change {
     const [then = [], now = []] = declarations.map(one => (one as ts.SignatureDeclaration | undefined)?.typeParameters)
-    if (now.length < then.length || now.slice(then.length).some(added => added.default === undefined))
+    const headOf = (one?: ts.TypeParameterDeclaration) => one && `${ts.getCombinedModifierFlags(one)} ${one.name.text}`
+    if (
+      then.some((one, index) => headOf(one) !== headOf(now[index])) ||
+      now.slice(then.length).some(added => added.default === undefined)
+    )
       return ' takes other type arguments'
     return firstOf(then, (one, index) =>
       at(
@@ -188,7 +192,8 @@ class Comparison {
   }
 
   private objects(then: ts.Type, now: ts.Type): Change {
-    const isPublic = (member: ts.Symbol) => !has(member, ts.ModifierFlags.Private) && !member.name.startsWith('#')
+    const isPublic = (member: ts.Symbol) =>
+      !has(member, ts.ModifierFlags.NonPublicAccessibilityModifier) && !member.name.startsWith('#')
     const named = (type: ts.Type) =>
       new Map(
         type
@@ -227,6 +232,11 @@ class Comparison {
       parameters.map(declared).filter(one => !checker.isOptionalParameter(one) && !one.dotDotDotToken).length
     if (required(then) !== required(now) || now.parameters.length < then.parameters.length)
       return ' takes another number of arguments'
+    // The parameters of a method fit in either direction, so more implementations compile.
+    const formOf = ({ declaration, thisParameter }: ts.Signature) =>
+      declaration &&
+      `${ts.isMethodSignature(declaration)} ${ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Private} ${!thisParameter}`
+    if (formOf(then) !== formOf(now)) return ' is declared in another form'
     const resultOf = (one: ts.Signature) => checker.getTypePredicateOfSignature(one)?.type ?? one.getReturnType()
     return (
       this.typeParameters(then.declaration, now.declaration) ??
