@@ -5,7 +5,7 @@ import type { Clock } from '../platform.ts'
 export const pause = (clock: Pick<Clock, 'after'>, ms: number): Promise<void> =>
   new Promise(resolve => void clock.after(ms, resolve, resolve))
 
-/** False if the time is over before the work ends, even with an error, or the clock closes. */
+/** Whether the work has ended in this time, even with an error. Also true if the clock closes. */
 export const endsWithin = (clock: Pick<Clock, 'after'>, ms: number, work: Promise<unknown>): Promise<boolean> =>
   new Promise(resolve => {
     const cancel = clock.after(

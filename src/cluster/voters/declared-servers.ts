@@ -72,6 +72,17 @@ export class DeclaredServers {
     return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
   }
 
+  /** SERVERS3. The vote of this running server cannot become vacant, so it must stay. */
+  refusalToLose(id: PeerId): HarmonyError | undefined {
+    const home = this.parts.home()
+    const isWorking = this.count > 0 && home.leader !== undefined && !this.lacksVotes(home)
+    const { self, adverts } = this.parts.links
+    const isVoter = configurationOf(home).voters.includes(id) && (id === self || adverts.has(id))
+    if (!isWorking || !isVoter || 2 * (this.linked - 1) > this.count) return undefined
+    const message = `without ${id}, ${this.linked - 1} of ${this.count} servers would be no majority. Start another server first. To go on with fewer, restart them all without the option servers`
+    return new HarmonyError('NO_QUORUM', message)
+  }
+
   /** SERVERS4 */
   shown(health: PeerHealth): PeerHealth {
     if (this.count === 0 || (health !== 'ok' && health !== 'solo')) return health

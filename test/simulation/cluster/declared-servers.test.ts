@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { JoinOptions } from '../../../src/api/types.ts'
 import { coreJoin } from '../../../src/core-ports/join-options.ts'
+import { joinOnOpen } from '../../../src/database/joins.ts'
 import { secret } from '../../support/room-secret.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
 
@@ -75,6 +76,16 @@ describe('SERVERS1', () => {
     expect(await cluster.run(calls)).toMatchObject(Array(2).fill({ reason: { code: 'NO_QUORUM' } }))
   })
 
+  it('an old backup that opens beside its room reports that, and confirms nothing', async () => {
+    const { cluster, errors, d, three } = site()
+    await three()
+    await cluster.run((await d.open()).put('seat', 'old'))
+    await cluster.run(joinOnOpen(coreOf(d), { ...coreOf(cluster.peer('a')).context.room!, servers: 3 }, false))
+    await cluster.advance(40_000)
+    expect([healthOf(d), errors.length]).toEqual(['no-quorum', 1])
+    await expect(cluster.run(d.db.put('seat', 'bob'))).rejects.toMatchObject({ code: 'NO_QUORUM' })
+  })
+
   it('a server with other data merges them into the room', async () => {
     const { cluster, a, d, start, ready, three } = site()
     await three()
@@ -132,6 +143,9 @@ describe('SERVERS3', () => {
     await cluster.run(first.db.space('shop').put('seat', 'bob'))
     await cluster.run(coreOf(first).requireLevel(4, 5000))
     expect([votesOf(first), first.db.cluster.members().length]).toEqual([3, 2])
+
+    for (const call of [() => second.db.cluster.leave(), () => second.db.cluster.remove(idOf(first))])
+      await expect(cluster.run(call)).rejects.toMatchObject(fewer('Start another'))
 
     const id = idOf(second)
     await second.close()
