@@ -243,7 +243,7 @@ export class Transactions {
       if (call.hadTurn) await this.pause(call.retries, leftMs)
       assert(call.turn === undefined, 'a transaction waits for a turn only without one')
       // If the call is aborted, its turn ends by itself.
-      call.turn = await unlessAborted(this.contended.take(tx.touched, leftMs), run.signal, false)
+      call.turn = await unlessAborted(this.contended.take(tx.touchedWithRanges, leftMs), run.signal, false)
       call.hadTurn = call.turn !== undefined
       call.hasWaited ||= !call.hadTurn
     } else if (call.retries > 0 || this.conflicts > rareConflicts) await this.pause(call.retries, leftMs)
