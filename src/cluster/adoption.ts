@@ -51,7 +51,8 @@ export class Adoption {
       options.onChange()
     }
     const isHeldNearby = (room: string): boolean => this.others?.isHeldNearby(room) === true
-    this.life = new Life({ ...options, onChange, isHeldNearby }, store)
+    const expectedPeers = (): readonly PeerId[] => this.others?.expected ?? []
+    this.life = new Life({ ...options, onChange, isHeldNearby, expectedPeers }, store)
     const keeper = new EntryKeeper(this.life, options.platform.clock, adoption.slots, adoption.slots.own)
     this.keeper = keeper
     this.others = new OtherSlots({

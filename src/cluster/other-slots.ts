@@ -34,6 +34,8 @@
  * ADOPT12 The holder of shared tabs removes the other slots of its cluster from the room, one at a
  *       time. It deletes a store only under its lock, after a linearizable read in every group has
  *       shown that the removal is committed. It leaves the slots of other clusters untouched.
+ * ADOPT13 Calls are not refused while the replicas that are due for adoption would restore the
+ *       majority. They wait within their own timeouts. The health stays `no-quorum`.
  */
 import { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
@@ -49,7 +51,7 @@ const graceMs = {
   /** Nothing is lost yet, and the autopilot may first give the vote to a live tab. */
   led: 8000,
   leaderless: 2000,
-  /** No election can replace the only voter, and the calls of this tab are about to be refused. */
+  /** No election can replace the only voter. */
   soleVoter: 200,
 } as const
 /** The remaining voters get this long to elect a leader by themselves. */
@@ -57,6 +59,8 @@ const electionMs = 2500
 /** Time between two reads of the list, while there is something to decide. */
 const lookMs = 1000
 const adoptedMax = 8
+/** A replica that has started gets this long to link and to elect a leader (ADOPT13). */
+const startMsMax = 5000
 /** A configuration that has just changed may change again. */
 const uselessMsMax = 5000
 /** How long to wait after a store did not open, its peer stopped, or its removal failed. */
@@ -132,12 +136,16 @@ interface Slot {
   phase: Phase
   /** When its replica was last asked to leave the room. */
   dismissedMs?: number
+  /** When it was last seen to be due for adoption. */
+  expectedMs?: number | undefined
 }
 
 /** This process has the slot's lock, or is taking it. */
 const isTaken = ({ phase }: Slot): boolean => phase.is !== 'held' && phase.is !== 'free'
 
 export class OtherSlots {
+  /** ADOPT13: the peers that are about to run, here or in another tab. */
+  expected: readonly PeerId[] = []
   private readonly host: OtherSlotsHost
   private readonly clock: OtherSlotsHost['clock']
   private readonly slots = new Map<number, Slot>()
@@ -193,6 +201,7 @@ export class OtherSlots {
   /** Completes when this process holds no other slot. May be called again. */
   close(departure: DepartureKind | undefined, done: () => void): void {
     this.list = 'closed'
+    this.expected = []
     this.cancelLook()
     for (const slot of this.slots.values()) {
       if (slot.phase.is === 'held') slot.phase.leaveQueue()
@@ -232,7 +241,7 @@ export class OtherSlots {
       const phase: Phase = isFree
         ? { is: 'free', sinceMs: this.clock.now() }
         : { is: 'held', hasRoom, leaveQueue: this.host.slots.whenFree(index, () => this.lookAfter(0)) }
-      this.slots.set(index, { index, entry, phase })
+      this.slots.set(index, { index, entry, phase, expectedMs: known?.expectedMs })
     }
   }
 
@@ -275,7 +284,23 @@ export class OtherSlots {
       if (dueMs === undefined && !isTaken(slot)) continue
       nextMs = Math.min(nextMs ?? retryMs, dueMs !== undefined && dueMs > now ? dueMs - now : lookMs)
     }
+    this.expected = adopter === undefined ? [] : this.expectedBy(adopter, now)
     return nextMs
+  }
+
+  /** ADOPT13 */
+  private expectedBy(own: OwnPeer, now: number): PeerId[] {
+    const slots = [...this.slots.values()]
+    const isFull = slots.filter(isTaken).length >= adoptedMax
+    return slots.flatMap(slot => {
+      const { phase, entry } = slot
+      if (entry === undefined || !this.isNeeded(entry, [], own)) return []
+      const isDue = phase.is === 'opening' || (phase.is === 'free' && phase.failedMs === undefined && !isFull)
+      // Another tab may have been first to take the slot during this outage.
+      const isStarting = phase.is === 'running' || (phase.is === 'held' && !own.hasLeader)
+      if (!isStarting) slot.expectedMs = isDue ? now : undefined
+      return slot.expectedMs !== undefined && now - slot.expectedMs < startMsMax ? [entry.peer] : []
+    })
   }
 
   /** When to open a free slot. Undefined: there is no reason to. */

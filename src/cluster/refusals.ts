@@ -4,6 +4,7 @@ import type { PeerId } from '../base/ids.ts'
 import { sharedError } from '../base/shared-error.ts'
 import { offlineReason } from '../platform.ts'
 import { votersOf } from '../raft/configuration.ts'
+import { tallyJoint } from '../raft/quorum.ts'
 import type { Configuration } from '../raft/types.ts'
 import type { Links } from './links.ts'
 import type { Troubles } from './troubles.ts'
@@ -26,6 +27,20 @@ export const isReachable = (links: Linked, id: PeerId): boolean =>
 
 export const missingVoters = (self: PeerId, links: Linked, configuration: Configuration): readonly PeerId[] =>
   votersOf(configuration).filter(id => id !== self && !isVacant(id) && !isReachable(links, id))
+
+/** ADOPT13 */
+export function wouldRestoreQuorum(
+  expected: readonly PeerId[],
+  self: PeerId,
+  links: Linked,
+  configuration: Configuration,
+): boolean {
+  const winsWith = (others: readonly PeerId[]): boolean =>
+    tallyJoint(configuration.voters, configuration.outgoing, new Map([self, ...others].map(id => [id, true]))) === 'won'
+  const linked = votersOf(configuration).filter(id => !expected.includes(id) && isReachable(links, id))
+  // If a linked majority elects no leader, some of it only seem to be reachable.
+  return !winsWith([]) && winsWith(winsWith(linked) ? expected : [...expected, ...linked])
+}
 
 /** Says which voters are missing, and what brings them back. */
 export function noQuorumError({ id: self, links, configuration, maybeCommitted }: Seen, lost?: LostVote): HarmonyError {

@@ -58,6 +58,8 @@ export interface SpacesHost {
   cluster(): ClusterId
   /** A join has just begun, so calls wait for it. */
   isArriving(): boolean
+  /** ADOPT13 */
+  awaitsAdoption(group: Group): boolean
   /** SERVERS2 */
   isPaused(): boolean
   /** This peer's own departure. */
@@ -282,13 +284,17 @@ export class Spaces implements SpaceClientsHost {
       clients.tick()
       if (replica?.leader !== undefined) this.catchUp(group)
       if (isActive) this.lead(group)
-      if (isActive && this.hasNoQuorum(group)) {
+      if (isActive && this.refusesCalls(group)) {
         clients.failAll(sent => this.host.noQuorum(group, sent))
         // Clients that wait for it learn that it has no quorum.
         if (!group.hasCaughtUp) this.changed()
       }
       if (group.isOver) this.finishDrop(group, now)
     }
+  }
+
+  private refusesCalls(group: Group): boolean {
+    return this.hasNoQuorum(group) && !this.host.awaitsAdoption(group)
   }
 
   private hasNoQuorum(group: Group): boolean {
@@ -414,7 +420,7 @@ export class Spaces implements SpaceClientsHost {
       {
         ...shared,
         refusal: () =>
-          inactive() ?? (this.hasNoQuorum(group) || this.host.isPaused() ? noQuorum(group, false) : undefined),
+          inactive() ?? (this.refusesCalls(group) || this.host.isPaused() ? noQuorum(group, false) : undefined),
         onProgress: () => {},
         onLeader: leader => {
           if (leader !== undefined) this.catchUp(group)
