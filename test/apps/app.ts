@@ -108,6 +108,8 @@ export interface Line {
   shape: { readonly roundTripMs: number; readonly bytesPerMs: number } | undefined
   /** What a shaped line has delivered to the app. */
   sentBytes: number
+  /** What it has delivered to the device. */
+  receivedBytes: number
   cut(): void
   mend(): void
   stop(): void
@@ -122,7 +124,7 @@ export async function qualityOf(app: Pick<App, 'port'>): Promise<Line> {
     if (line.shape === undefined) near.pipe(far).pipe(near)
     else {
       carry(near, far, line.shape, bytes => (line.sentBytes += bytes))
-      carry(far, near, line.shape, () => {})
+      carry(far, near, line.shape, bytes => (line.receivedBytes += bytes))
     }
     for (const socket of [near, far]) socket.on('error', () => near.destroy())
     sockets.add(near)
@@ -139,6 +141,7 @@ export async function qualityOf(app: Pick<App, 'port'>): Promise<Line> {
   const line: Line = {
     shape: undefined,
     sentBytes: 0,
+    receivedBytes: 0,
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     cut,
     mend() {

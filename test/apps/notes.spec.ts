@@ -441,6 +441,41 @@ async function chooseSmallPhoto(selector: string): Promise<void> {
   input.dispatchEvent(new Event('change', { bubbles: true }))
 }
 
+test('a first download breaks, and the phone offers it again @deep @once', async ({ app, newDevice, newTab }, info) => {
+  test.skip(info.project.name !== 'apps-chromium', 'it takes a minute, and does not depend on the engine')
+  test.slow()
+  await app.start()
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  await write(first, 'Lisbon')
+  await first.press('Lisbon')
+  await shows(first, 'dialog .primary', 'Done')
+  await first.run(chooseLargePhoto, labelled('Photo'))
+  await first.press('Done')
+  await shows(first, '.note img', '')
+  const link = await linkOf(first)
+  await status(first, 'Synced')
+  await first.close()
+
+  // The link has the address of the laptop's line.
+  laptop.shape = { roundTripMs: 50, bytesPerMs: 60 }
+  const tab = await newTab(phone.url + link)
+  await tab.press('Sync both')
+  await expect.poll(() => progressOf(tab), slowly).toBeGreaterThan(0)
+  await tab.press('Keep writing')
+  laptop.cut()
+  await write(tab, 'Milk')
+  await expect.poll(() => tab.texts('dialog .primary'), slowly).toEqual(['Sync both'])
+
+  laptop.shape = undefined
+  laptop.mend()
+  await tab.reload()
+  await tab.press('Sync both')
+  await titles(tab, 'Milk', 'Lisbon')
+  await status(tab, 'Synced')
+  expectNothingUncaught(first, tab)
+})
+
 /** Presses "Export". Returns those of the texts that the file has, or the alert. */
 async function exported(tab: Tab, ...texts: readonly string[]): Promise<readonly string[]> {
   await tab.run(() => {

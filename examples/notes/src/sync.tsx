@@ -131,6 +131,8 @@ export function Invitation({ db }: { db: Db }) {
     const { signal } = joining.current
     joinWithNotes(db, link, signal).then(close, error => {
       if (signal.aborted) return
+      // The database has forgotten the link, so the address keeps it for another try.
+      history.replaceState(null, '', link)
       setNews(error.message)
       setAside(false)
     })
