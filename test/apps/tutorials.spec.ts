@@ -2,14 +2,17 @@
  * Follows the pages of docs/tutorials/, and checks each "you should see". With `SCREENSHOTS=1`, it
  * also replaces their pictures.
  */
+import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'
 import { root } from '../examples/markdown.ts'
-import { packInto, qualityOf } from './app.ts'
+import { type Line, packInto, qualityOf } from './app.ts'
 import { type Terminal, Tutorial, textOf } from './tutorial.ts'
 
 interface ForTest {
   readonly tutorial: Tutorial
+  /** All devices share it. */
+  readonly line: Line
   /** An empty tab in a new profile. Its address `/` stays the same when the server restarts. */
   readonly newDevice: () => Promise<Page>
 }
@@ -22,8 +25,12 @@ const test = base.extend<ForTest, { readonly tarball: string }>({
     await use(tutorial)
     await tutorial.dispose()
   },
-  newDevice: async ({ browser, tutorial }, use) => {
+  line: async ({ tutorial }, use) => {
     const line = await qualityOf(tutorial)
+    await use(line)
+    line.stop()
+  },
+  newDevice: async ({ browser, line }, use) => {
     const contexts: BrowserContext[] = []
     await use(async () => {
       const context = await browser.newContext({ baseURL: line.url, viewport: { width: 416, height: 600 } })
@@ -32,7 +39,6 @@ const test = base.extend<ForTest, { readonly tarball: string }>({
       return context.newPage()
     })
     for (const context of contexts) await context.close()
-    line.stop()
   },
 })
 
@@ -187,6 +193,49 @@ test('the first app syncs a list, and works offline @once', async ({ tutorial, n
   expect(problems).toEqual([])
 })
 
+test('the first app offers Join again after a broken download @deep @once', async ({ tutorial, line, newDevice }) => {
+  test.slow()
+  for (const step of [1, 2, 3, 4]) tutorial.follow('first-app', step)
+  await tutorial.serve(tutorial.follow('first-app', 5))
+  const [first, second] = [await newDevice(), await newDevice()]
+  for (const page of [first, second]) await page.goto('/')
+  await press(first, 'Share this list')
+  await status(first, 'Synced')
+  // Noise does not compress, so the download takes long enough to be cut.
+  const names = Array.from({ length: 600 }, () => randomBytes(600).toString('base64'))
+  await first.getByPlaceholder('What do you need?').evaluate((input: HTMLInputElement, names) => {
+    for (const name of names) {
+      input.value = name
+      input.form!.requestSubmit()
+    }
+  }, names)
+  await says(first, '600 left to buy')
+  await status(first, 'Synced')
+  const link = await first.getByLabel('Link').inputValue()
+  await first.close()
+  await second.waitForFunction(() => navigator.serviceWorker.controller !== null)
+  const field = second.getByPlaceholder('Or paste a link')
+
+  line.shape = { roundTripMs: 50, bytesPerMs: 30 }
+  await field.fill(link)
+  await press(second, 'Join')
+  await expect.poll(() => line.receivedBytes, { intervals: [100] }).toBeGreaterThan(280_000)
+  line.cut()
+  await (await second.waitForEvent('dialog', { timeout: 180_000 })).accept()
+  // The device has a part of the room's log, so its health is no longer `solo`.
+  await status(second, 'Offline, 0 pending')
+  await expect(field).toBeVisible()
+
+  line.shape = undefined
+  line.mend()
+  await second.reload()
+  await field.fill(link)
+  await press(second, 'Join')
+  await says(second, '600 left to buy')
+  await status(second, 'Synced')
+  await expect(field).toBeHidden()
+})
+
 test('logins and rules let an owner invite and remove a user @once', async ({ tutorial, newDevice }) => {
   test.slow()
   const ada = await newDevice()
@@ -243,7 +292,7 @@ test('logins and rules let an owner invite and remove a user @once', async ({ tu
   })
 })
 
-test('three Node peers outlast their leader, and give out no ticket twice @once', async ({ tutorial }) => {
+test('three Node peers outlast their leader and a disk, and give out no ticket twice @once', async ({ tutorial }) => {
   const output = (peer: Terminal) => peer.printed(/^(.*)$/s)
   const running = new Map<Terminal, string>()
   const all: Terminal[] = []
@@ -258,7 +307,7 @@ test('three Node peers outlast their leader, and give out no ticket twice @once'
     await peer.printed(new RegExp(`^[^]{${(await output(peer)).length},}(${line})`))
     return peer
   }
-  const allGoOn = () => Promise.all([...running.keys()].map(peer => prints(peer, 'voters: 3')))
+  const allGoOn = () => Promise.all([...running.keys()].map(peer => prints(peer, 'voters: 3, ok')))
   /** Returns the command that has started it. */
   const killLeader = async (): Promise<string> => {
     await allGoOn()
@@ -270,11 +319,20 @@ test('three Node peers outlast their leader, and give out no ticket twice @once'
   }
 
   await tutorial.serve(tutorial.follow('node-cluster', 1))
-  for (const command of tutorial.follow('node-cluster', 2)) await prints(start(command), 'ticket \\d')
+  const [a, b, c] = tutorial.follow('node-cluster', 2)
+  for (const early of [start(a!), start(b!)])
+    expect(await output(await prints(early, 'no ticket: NO_QUORUM'))).not.toMatch(/^ticket/m)
+  start(c!)
   const killed = [await killLeader(), await killLeader()]
   const [last] = running.keys()
   await prints(last!, 'no ticket: NO_QUORUM')
   for (const command of killed) start(command)
+  await allGoOn()
+
+  const [replaced] = [...running].find(([, command]) => command === c)!
+  running.delete(replaced)
+  await replaced.kill()
+  for (const command of tutorial.follow('node-cluster', 6)) start(command)
   await allGoOn()
 
   const tickets = (await Promise.all(all.map(output))).join('').match(/^ticket \d+/gm)!

@@ -16,7 +16,8 @@
  *   js recipe    a file of the app under its heading; also `jsx`, `ts`, `tsx`, `svelte`, `html`
  *   sh recipe    installs, builds and serves that app
  *   ts tutorial  a file of the reader's project; also `tsx`, `js`, `jsonc` and `html`
- *   sh tutorial  commands in that project, which test/apps/tutorials.spec.ts follows step by step
+ *   sh tutorial  commands in that project, which test/apps/tutorials.spec.ts follows step by step;
+ *                test/node/examples/guide-servers.test.ts follows those of its guide
  *
  * A comment behind a `console.log(…)` is what it prints.
  */
