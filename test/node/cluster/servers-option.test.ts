@@ -1,4 +1,4 @@
-/** The option `servers` and the flag `--servers`: what they refuse, and a server that starts first. */
+/** `servers` and `--servers`: what they refuse, and a server that starts before the others. */
 import { writeFileSync } from 'node:fs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
