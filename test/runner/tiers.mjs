@@ -131,6 +131,7 @@ export const gated = {
       cli/cli-serve cli/cli-simulate cli/cli-workloads cli/serve-app-errors
       collections/new-collections collections/operators
       drafts/drafts-over-releases drafts/full-room-drafts
+      examples/guide-servers
       guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory
       hosts/deploy hosts/host-rebuild hosts/host-resources hosts/host-use-as hosts/hosted-fairness hosts/hosted-heap
       hosts/operating
@@ -140,7 +141,8 @@ export const gated = {
       network/signaling-attack network/tcp
       package/runtimes
       releases/released-command releases/released-mixed releases/released-new-server releases/released-queries
-      releases/released-sync releases/released-tickets releases/released-upgrade releases/released-words
+      releases/released-servers releases/released-sync
+      releases/released-tickets releases/released-upgrade releases/released-words
       rooms/share
       rules/rule-limits rules/rules-file
       storage/damage storage/failing-calls storage/full-disk storage/held-states storage/history-option
