@@ -22,6 +22,8 @@ const overtakenMsMax = 20
 export interface Touched {
   readonly key: string
   readonly isWritten: boolean
+  /** It stands for an end of a range (`contended-ranges.ts`). */
+  readonly isRange?: boolean
 }
 
 export interface Turn extends Expiring {
@@ -93,7 +95,7 @@ export class ContendedKeys {
       const waiting: Waiting = {
         keys,
         sinceMs,
-        deadlineMs: sinceMs + Math.min(waitMsMax, leftMs),
+        deadlineMs: sinceMs + Math.min(waitMsMax, keys.some(({ isRange }) => isRange) ? leftMs / 4 : leftMs),
         slot: undefined,
         go: resolve,
         isAwaited: true,
@@ -120,6 +122,21 @@ export class ContendedKeys {
     this.deadlines.delete(turn)
     this.taken.remove(turn.keys)
     this.look()
+  }
+
+  /**
+   * The function of this turn has written nothing, as when all seats are taken. Those that wait for
+   * its ranges will likely only read, too, which they can do at the same time.
+   */
+  releaseRanges({ keys }: Turn): void {
+    const ends = new Set(keys.filter(({ isRange }) => isRange).map(({ key }) => key))
+    if (ends.size === 0) return
+    this.waiting = this.waiting.filter(one => {
+      if (!one.keys.some(({ key }) => ends.has(key))) return true
+      this.deadlines.delete(one)
+      one.go(undefined)
+      return false
+    })
   }
 
   private given(keys: readonly Touched[]): Turn {

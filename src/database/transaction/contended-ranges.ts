@@ -23,7 +23,9 @@ export function endsOfWrittenRanges(pages: readonly ByteRange[], touched: readon
   const countBefore = (end: string): number => partitionPoint(keys, key => key < end)
   return joined(pages)
     .filter(({ from, to }) => countBefore(from) < countBefore(to))
-    .flatMap(({ from, to }) => [`${afterKeys}<${from}`, `${afterKeys}>${to}`].map(key => ({ key, isWritten: true })))
+    .flatMap(({ from, to }) =>
+      [`${afterKeys}<${from}`, `${afterKeys}>${to}`].map(key => ({ key, isWritten: true, isRange: true })),
+    )
 }
 
 /** The borders between pages move with each insert, so pages that touch count as one range. */

@@ -169,6 +169,7 @@ export class Transactions {
     try {
       const result = await (body === undefined ? call.fn(tx) : body.run(() => call.fn(tx)))
       body?.end()
+      if (call.turn !== undefined && !tx.hasWritten) this.contended.releaseRanges(call.turn)
       if (call.turn !== undefined || this.conflicts > rareConflicts) this.takeTurn(call, tx)
       await tx.commitOnce()
       this.leaveTurn(call)
@@ -182,6 +183,7 @@ export class Transactions {
     tx.body?.end()
     if (call.tx !== tx) return
     call.tx = undefined
+    if (call.turn !== undefined && !tx.hadConflict) this.contended.releaseRanges(call.turn)
     this.leaveTurn(call)
     try {
       const why = tx.isAcross ? await meant(call, tx, error) : error

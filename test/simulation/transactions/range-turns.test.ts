@@ -101,3 +101,21 @@ test.each(['log', 'seat'])('a function may first await another transaction, over
   expect(runs).toBeLessThan(3)
   expect(await cluster.run(db.scan({ prefix: 'seat' }).toArray())).toHaveLength(callers * (prefix === 'seat' ? 2 : 1))
 })
+
+test.each(['return', 'throw'])('once the seats are taken, the others %s at the same time', async ending => {
+  const cluster = simulate('ranges')
+  const { db, name } = (await cluster.peers(3))[2]!
+  cluster.shape(name, { roundTripMs: 40 })
+  let [running, together] = [0, 0]
+  const call = (n: number) =>
+    db.transaction(async tx => {
+      running++
+      const { length } = await tx.scan({ prefix: 'seat' }).toArray()
+      together = Math.max(together, length === 3 ? running : 0)
+      running--
+      if (length < 3) tx.put(['seat', n], true)
+      else if (ending === 'throw') throw new Error('full')
+    })
+  await cluster.run(Promise.allSettled(Array.from({ length: callers }, (_, n) => call(n))))
+  expect(together).toBeGreaterThan(callers - 8)
+})
