@@ -319,6 +319,10 @@ export class Links {
   reachable(): boolean {
     return this.mesh?.reachable() ?? false
   }
+  /** By `partition`. */
+  isCut(): boolean {
+    return this.mesh?.isCut?.() === true
+  }
   reach(): readonly Reach[] {
     return this.mesh?.reach() ?? []
   }

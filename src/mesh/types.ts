@@ -250,6 +250,7 @@ export interface Mesh {
    * links, which work again afterwards.
    */
   partition(cut: boolean): void
+  isCut?(): boolean
   /** Links over a connection that the application made. The other side must adopt it, too. */
   adopt(remote: PeerId, connection: unknown): void
   counters(): MeshCounters

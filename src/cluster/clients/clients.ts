@@ -98,6 +98,9 @@ const readableMsMax = 2 ** 31 - 1
 
 const unready = (): HarmonyError => new HarmonyError('TIMEOUT', 'this peer is joining another cluster; try again')
 
+/** A few ticks. */
+const dueWithinMs = 250
+
 export class Clients {
   readonly writes: WriteSessions
   readonly uploads: Uploads
@@ -480,6 +483,17 @@ export class Clients {
     this.failWrites(why)
     this.reads.failAll(() => why(false))
     this.guarded.failAll(() => why(false))
+    this.locks.failAll(why(false))
+  }
+
+  /**
+   * ADOPT13. Fails the calls that are about to time out, here or in their transaction, so that they
+   * learn the cause. Locks end with their leader, so they do not wait.
+   */
+  failDue(why: (maybeCommitted: boolean) => HarmonyError): void {
+    const dueMs = this.host.clock.now() + dueWithinMs
+    for (const writes of this.writes.all) writes.failAll(why, dueMs)
+    this.reads.failAll(() => why(false), dueMs)
     this.locks.failAll(why(false))
   }
 

@@ -106,8 +106,8 @@ export class Reads {
     this.drop(late, error)
   }
 
-  failAll(error: () => HarmonyError): void {
-    this.drop(() => true, error)
+  failAll(error: () => HarmonyError, dueMs = Number.POSITIVE_INFINITY): void {
+    this.drop(({ deadlineMs }) => deadlineMs <= dueMs, error)
   }
 
   /** The replica starts a new history, in which the rounds of the old one are void. */

@@ -358,9 +358,10 @@ export class Writes {
   }
 
   /** Fails every write with `why`, which receives whether the write ever left this peer. */
-  failAll(why: (everSent: boolean) => HarmonyError): void {
-    this.failEach([...this.pending, ...this.queue], write => why(write.everSent))
-    for (const write of this.busy) this.fail(write, why(false))
+  failAll(why: (everSent: boolean) => HarmonyError, dueMs = Number.POSITIVE_INFINITY): void {
+    const due = [...this.pending, ...this.queue].filter(({ deadlineMs }) => deadlineMs <= dueMs)
+    this.failEach(due, write => why(write.everSent))
+    for (const write of this.busy) if (write.deadlineMs <= dueMs) this.fail(write, why(false))
   }
 
   /**

@@ -60,6 +60,8 @@ export interface SpacesHost {
   isArriving(): boolean
   /** ADOPT13 */
   awaitsAdoption(group: Group): boolean
+  /** For a group without a quorum. */
+  failCalls(group: Group): void
   /** SERVERS2 */
   isPaused(): boolean
   /** This peer's own departure. */
@@ -284,8 +286,8 @@ export class Spaces implements SpaceClientsHost {
       clients.tick()
       if (replica?.leader !== undefined) this.catchUp(group)
       if (isActive) this.lead(group)
-      if (isActive && this.refusesCalls(group)) {
-        clients.failAll(sent => this.host.noQuorum(group, sent))
+      if (isActive && this.hasNoQuorum(group)) {
+        this.host.failCalls(group)
         // Clients that wait for it learn that it has no quorum.
         if (!group.hasCaughtUp) this.changed()
       }

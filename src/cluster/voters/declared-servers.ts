@@ -34,6 +34,12 @@ interface Parts {
 
 const configurationOf = (group: Group): Configuration => group.replica?.status().configuration ?? noMembers
 
+export const keptVote = (): HarmonyError =>
+  new HarmonyError(
+    'NO_QUORUM',
+    'this server has left, but no majority has taken its vote away. Keep its directory: the room may need it to join again',
+  )
+
 export class DeclaredServers {
   private readonly host: PeerHost
   private readonly parts: Parts
@@ -116,9 +122,11 @@ export class DeclaredServers {
     const isSpare = !home.voters.includes(links.self)
     const isHere = (id: PeerId): boolean => id === links.self || isReachable(links, id)
     // Five servers that declare three get five votes, and the operator may know of only three.
-    const maySpareOne = (voters: readonly PeerId[]): boolean => 2 * (voters.filter(isHere).length - 1) > voters.length
+    const reachesEnough = (voters: readonly PeerId[]): boolean =>
+      2 * (voters.filter(isHere).length - (voters.length > this.count ? 1 : 0)) > voters.length
     const hasPlace = ({ voters, outgoing }: Configuration): boolean =>
-      (voters.length === this.count || (voters.length > this.count && maySpareOne(voters))) &&
+      voters.length >= this.count &&
+      reachesEnough(voters) &&
       [voters, outgoing].every(half => (isSpare ? half.every(isHere) : half.length === 0 || half.includes(links.self)))
     if (!hasPlace(home)) return false
     return [...spaces.directory.spaces.byName.values()].every(row => {

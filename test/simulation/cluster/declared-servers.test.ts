@@ -157,6 +157,18 @@ describe('SERVERS3', () => {
     expect(d.db.cluster.members().map(({ role }) => role)).toEqual(['voter', 'voter', 'voter'])
   })
 
+  it('of two that leave at once, one learns that the room needs it, and a new server waits for that', async () => {
+    const { cluster, errors, a, b, c, d, start, ready, three } = site()
+    await three()
+    const ends = await cluster.run(Promise.allSettled([b, c].map(({ db }) => db.cluster.leave())))
+    expect(ends).toContainEqual({ status: 'rejected', reason: expect.objectContaining(fewer('Keep its directory')) })
+    await start([d])
+    await cluster.advance(70_000)
+    await start([b, c].filter((_, at) => ends[at]!.status === 'rejected'))
+    await ready(a, d)
+    expect(errors.filter(error => error.includes('fails'))).toEqual([])
+  })
+
   it('a machine that is replaced twice in a row adds no votes', async () => {
     const { cluster, a, b, c, start, ready, three } = site()
     await three()
@@ -244,6 +256,16 @@ describe('SERVERS4', () => {
     const { raft, spaces } = insideOf(d)!.status()
     const voting = { changePending: false, configuration: { voters: expect.arrayContaining([idOf(d)]) } }
     expect([healthOf(d), raft, spaces[0]?.raft]).toMatchObject(['ok', voting, voting])
+  })
+
+  it.each(['leader', 'follower'])('an idle %s that is cut off is soon no longer ok', async role => {
+    const { cluster, a, b, c, three } = site()
+    await three()
+    await cluster.advance(10_000)
+    const lost = [a, b, c].find(({ db }) => db.cluster.status().role === role)!
+    cluster.isolate(lost.name)
+    await cluster.advance(2500)
+    expect(healthOf(lost)).not.toBe('ok')
   })
 
   it('a spare is ok while it reaches all voters, and neither it nor a space disturbs them', async () => {

@@ -52,13 +52,24 @@ describe.each([...seedsOf(2, 30)])('seed %s', seed => {
   })
 })
 
-test('a call waits no longer than its timeoutMs', async () => {
+test('a call waits no longer than its timeoutMs, and then names the cause', async () => {
   const { cluster, tabs } = await votingTabs(thisBuild)
   const { db } = tabs.pop()!
   for (const { process } of tabs) process.crash('kept')
   while (db.cluster.status().health !== 'no-quorum') await cluster.advance(10)
-  const error = await cluster.run(db.put('k', 1, { timeoutMs: 100 }).catch(error => error))
-  expect(error).toMatchObject({ code: 'TIMEOUT', maybeCommitted: false })
+  const options = { timeoutMs: 400 }
+  const calls = [db.put('k', 1, options), db.get('k', options), db.transaction(tx => tx.get('k'), options)]
+  const refused = { reason: { code: 'NO_QUORUM', maybeCommitted: false } }
+  expect(await cluster.run(Promise.allSettled(calls))).toMatchObject(calls.map(() => refused))
+})
+
+test('a tab that has cut itself off does not wait', async () => {
+  const { cluster, tabs, outcome } = await votingTabs(thisBuild)
+  const { db } = tabs.pop()!
+  db.cluster.partition(true)
+  for (const { process } of tabs) process.crash('kept')
+  while (db.cluster.status().health !== 'no-quorum') await cluster.advance(10)
+  expect(await cluster.run(outcome(db.get('k')), 100)).toBe('NO_QUORUM')
 })
 
 test('the wait ends if the adopted replicas cannot be reached', async () => {
