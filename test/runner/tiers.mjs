@@ -89,6 +89,7 @@ export const gated = {
     without: `
       *mutations
       backups/backup backups/backup-cell backups/backup-clocks backups/backup-deleted-rooms backups/backup-keys
+      backups/backup-damage
       backups/backup-mistakes backups/backup-owner backups/backup-recovery backups/backup-retention
       backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
       cells/cell cells/cell-* cells/room-changes
@@ -96,19 +97,21 @@ export const gated = {
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals
       drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
-      drafts/screen drafts/withdrawn-uploads
+      drafts/drafts-of-former-data drafts/screen drafts/withdrawn-uploads
       guests/guest-intents guests/guest-live guests/guest-plans guests/guest-screen guests/guests
       guests/pipelined-writes guests/slow-*
       hosts/host-full-disk hosts/host-kills
+      integrations/bindings-field
+      laws/document-laws laws/rule-laws
       lifetime/lifetime lifetime/lifetime-mutations
-      live/slow-* live/watch-all live/watches
+      live/lasting-watches live/slow-* live/watch-all live/watches
       members/member-forks members/member-traffic members/members
       network/hostile-relay network/reach network/slow-* network/traffic network/unreachable
       presence/tab-*
-      raft/cluster-second raft/pitfalls raft/quiescence raft/snapshot*
+      raft/cluster-second raft/pitfalls raft/quiescence raft/snapshot* raft/throttled-leader
       releases/level-2 releases/levels releases/upgrades
       rooms/absent-devices rooms/discarded-data rooms/meeting rooms/merge rooms/merge-screen rooms/merge-waits
-      rooms/move rooms/room-forms rooms/rooms rooms/slow-* rooms/switch rooms/three-way-merge
+      rooms/full-room-merges rooms/move rooms/room-forms rooms/rooms rooms/slow-* rooms/switch rooms/three-way-merge
       simulator/faults simulator/own-tests simulator/plans simulator/trace
       spaces/dropped-spaces spaces/groups spaces/late-spaces spaces/lost-* spaces/spaces
       storage/damaged-* storage/full-disk
@@ -135,16 +138,16 @@ export const gated = {
       guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory
       hosts/deploy hosts/host-rebuild hosts/host-resources hosts/host-use-as hosts/hosted-fairness hosts/hosted-heap
       hosts/operating
-      integrations/hot-reload integrations/level integrations/vite
+      integrations/hot-reload integrations/level integrations/vite integrations/vite-early-loading
       members/member-histories members/member-limits members/member-traffic members/members
       network/routers/* network/rtc network/rtc-adoption network/rtc-conformance network/rtc-own-stack
       network/signaling-attack network/tcp
       package/runtimes
       releases/released-command releases/released-mixed releases/released-new-server releases/released-queries
-      releases/released-servers releases/released-sync
+      releases/released-peers releases/released-sync
       releases/released-tickets releases/released-upgrade releases/released-words
       rooms/share
-      rules/rule-limits rules/rules-file
+      rules/empty-claims rules/rule-limits rules/rules-file
       storage/damage storage/failing-calls storage/full-disk storage/held-states storage/history-option
       storage/log-* storage/storage-gone
       threads/pool-writers threads/readers threads/threads threads/writers
@@ -157,11 +160,13 @@ export const gated = {
       collections/sorted-model collections/words-spellings demo/city-records drafts/life/exploration
       drafts/schema-changes guests/machine network/nostr rooms/exploration simulator/checkers/list-append
       simulator/diagram storage/page-store-damage storage/store-place threads/shared-writer
-      transactions/contended-keys`,
+      transactions/contended-keys drafts/backlog integrations/field-exploration collections/by-query`,
   },
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations' },
   package: { without: 'bundlers doc-comments git-url image linked rule-types traces' },
-  browser: { only: 'api/conformance collections/migrations examples/examples live/live releases/released*' },
+  browser: {
+    only: 'api/conformance examples/examples live/live releases/released*',
+  },
   demo: { only: 'demo/demo-bank' },
   chromium: { only: 'api/blobs tabs/tabs' },
   firefox: { only: 'examples/manual storage/storage tabs/tabs' },
