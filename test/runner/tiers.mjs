@@ -97,12 +97,13 @@ export const gated = {
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals
       drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
+      drafts/direct-order drafts/draft-authors drafts/drafts-of-rooms
       drafts/drafts-of-former-data drafts/screen drafts/withdrawn-uploads
       guests/guest-intents guests/guest-live guests/guest-plans guests/guest-screen guests/guests
       guests/pipelined-writes guests/slow-*
-      hosts/host-full-disk hosts/host-kills
+      hosts/host hosts/host-full-disk hosts/host-kills
       integrations/bindings-field
-      laws/document-laws laws/rule-laws
+      laws/document-laws laws/rule-laws laws/step-laws
       lifetime/lifetime lifetime/lifetime-mutations
       live/lasting-watches live/slow-* live/watch-all live/watches
       members/member-forks members/member-traffic members/members
@@ -147,7 +148,7 @@ export const gated = {
       releases/released-peers releases/released-sync
       releases/released-tickets releases/released-upgrade releases/released-words
       rooms/share
-      rules/empty-claims rules/rule-limits rules/rules-file
+      rules/empty-claims rules/missing-claims rules/rule-limits rules/rules-file
       storage/damage storage/failing-calls storage/full-disk storage/held-states storage/history-option
       storage/log-* storage/storage-gone
       threads/pool-writers threads/readers threads/threads threads/writers
