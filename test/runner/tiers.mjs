@@ -80,7 +80,7 @@ export const basic = {
 
 /**
  * The gate runs a project `without` its slow files, or `only` a short trial of it. It runs all of
- * a project that is not listed. It always has the basic tier, the kept plans, and the stores,
+ * a project that is not listed. It always has the basic tier, some kept plans, and the stores,
  * programs and samples of the releases.
  * @type {Record<string, { only?: string, without?: string }>}
  */
@@ -94,6 +94,7 @@ export const gated = {
       backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
       cells/cell cells/cell-* cells/room-changes
       cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lives
+      cluster/membership cluster/declared-servers
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals
       drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
@@ -104,7 +105,7 @@ export const gated = {
       hosts/host hosts/host-full-disk hosts/host-kills
       integrations/bindings-field
       laws/document-laws laws/rule-laws laws/step-laws
-      lifetime/lifetime lifetime/lifetime-mutations
+      lifetime/lifetime lifetime/lifetime-mutations lifetime/other-plans
       live/lasting-watches live/slow-* live/watch-all live/watches
       members/member-forks members/member-traffic members/members
       network/hostile-relay network/reach network/slow-* network/traffic network/unreachable
@@ -112,6 +113,7 @@ export const gated = {
       raft/cluster-second raft/pitfalls raft/quiescence raft/snapshot* raft/throttled-leader
       releases/level-2 releases/levels releases/upgrades
       rooms/absent-devices rooms/discarded-data rooms/meeting rooms/merge rooms/merge-screen rooms/merge-waits
+      rooms/joining rooms/share rooms/merge-staging
       rooms/full-room-merges rooms/move rooms/room-forms rooms/rooms rooms/slow-* rooms/switch rooms/three-way-merge
       simulator/faults simulator/own-tests simulator/plans simulator/trace
       spaces/dropped-spaces spaces/groups spaces/late-spaces spaces/lost-* spaces/spaces
@@ -122,13 +124,13 @@ export const gated = {
       transactions/across-spaces transactions/additions transactions/locks
       transactions/prepared transactions/prepared-spaces
       witnesses/copied-device witnesses/waste witnesses/witness witnesses/witness-cases witnesses/witness-forgeries
-      witnesses/witness-limits witnesses/witness-moves witnesses/witness-round-trips`,
+      witnesses/witness-limits witnesses/witness-moves witnesses/witness-round-trips witnesses/witness-rows`,
   },
   node: {
     without: `
       *memory
-      api/event-loop api/open-cost
-      backups/host-backup* backups/import-columns backups/import-documents backups/import-order
+      api/event-loop api/fake-timers api/open api/open-cost
+      backups/host-backup* backups/import-columns backups/import-documents backups/import-forms backups/import-order
       bench/bench
       cells/cell
       cli/cli cli/cli-bench cli/cli-documents cli/cli-host* cli/cli-input cli/cli-output cli/cli-past cli/cli-rooms
@@ -140,17 +142,17 @@ export const gated = {
       hosts/deploy hosts/host-rebuild hosts/host-resources hosts/host-use-as hosts/hosted-fairness hosts/hosted-heap
       hosts/operating
       integrations/hot-reload integrations/level integrations/vite integrations/vite-early-loading
-      members/member-histories members/member-limits members/member-traffic members/members
+      members/member-histories members/member-limits members/member-merge members/member-traffic members/members
       network/routers/* network/rtc network/rtc-adoption network/rtc-conformance network/rtc-own-stack
       network/signaling-attack network/tcp
       package/runtimes
       releases/released-command releases/released-mixed releases/released-new-server releases/released-queries
-      releases/released-peers releases/released-sync
+      releases/released-peers releases/released-switches releases/released-sync
       releases/released-tickets releases/released-upgrade releases/released-words
       rooms/share
-      rules/empty-claims rules/missing-claims rules/rule-limits rules/rules-file
+      rules/empty-claims rules/missing-claims rules/rule-limits rules/rules-file rules/strict-entry
       storage/damage storage/failing-calls storage/full-disk storage/held-states storage/history-option
-      storage/log-* storage/storage-gone
+      storage/databases storage/log-* storage/storage-gone
       threads/pool-writers threads/readers threads/threads threads/writers
       timers/host-timer-shares
       witnesses/witness-heap witnesses/witness-server`,
@@ -161,7 +163,8 @@ export const gated = {
       collections/sorted-model collections/words-spellings demo/city-records drafts/life/exploration
       drafts/schema-changes guests/machine network/nostr rooms/exploration simulator/checkers/list-append
       simulator/diagram storage/page-store-damage storage/store-place threads/shared-writer
-      transactions/contended-keys drafts/backlog integrations/field-exploration collections/by-query`,
+      transactions/contended-keys drafts/backlog integrations/field-exploration collections/by-query
+      collections/skim collections/restored raft/raft-group/apply-note storage/peer-files/verify`,
   },
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations' },
   package: { without: 'bundlers doc-comments git-url image linked rule-types traces' },

@@ -1,42 +1,11 @@
-/** Fixed plans of the lifetime simulation. Each kept one is a case that a seed has found. */
-import { setImmediate } from 'node:timers/promises'
+/** Fixed plans of the lifetime simulation whose stories show that they reach their cases. */
 import { expect, it } from 'vitest'
 import { drawLifetimePlan, isLifetimePlan } from '../../../tools/runs/lifetime/plan.ts'
 import { runLifetime } from '../../../tools/runs/lifetime/run.ts'
+import { testKept, told } from './kept-plans-suite.ts'
 import { keptPlan, keptPlans } from './lifetime-seeds.ts'
 
-/** What the stories of these plans must tell, or they have missed their cases. */
-const told: Readonly<Record<string, string>> = {
-  'edits-during-a-merge.json': 'by the newcomer',
-  'edits-during-discard.json': 'by the newcomer',
-  'export-during-a-merge.json': 'joins (merge)',
-  'export-during-first-download.json': 'joins (empty)',
-  'forked-peer-decides.json': 'will end a conflict',
-  'forgotten-vote.json': 'recovers, because',
-  'merge-cancelled-twice.json': 'the merge of cy is cancelled',
-  'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
-  'new-link-with-data-back.json': 'the switch of bob is cancelled',
-  'newcomer-misses-an-election.json': 'eve is killed during the join',
-  'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',
-  'reads-amid-a-replace.json': 'restores a large file',
-  'recovery-amid-a-join.json': 'bob recovers',
-  'recovery-while-a-copy-merges.json': 'ada recovers',
-  'second-merge-of-a-migrated-copy.json': 'the merge of bob fails with TIMEOUT',
-  'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
-  'switch-cut-short.json': 'the switch of bob will meet',
-  'ticket-during-first-join.json': 'joins (empty)',
-  'witness-full-amid-an-import.json': 'If a witness is full, raise its limit',
-  'witness-put-back-before-a-move.json': 'ada recovers',
-}
-
-it.each(keptPlans)('an app keeps its promises in $name, $plan.setup', async ({ name, plan, flags }) => {
-  // A run never returns to the event loop, which has to report the last one.
-  await setImmediate()
-  const { violations, judged, story } = await runLifetime(plan)
-  expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
-  expect(judged.screens).toBeGreaterThan(0)
-  if (name in told) expect(story.join('\n')).toContain(told[name])
-})
+testKept(keptPlans.filter(({ name }) => name in told))
 
 it('drafts in a gap below the watermark commit, also if their page has reloaded', async () => {
   const plan = keptPlan('below-the-watermark.json')

@@ -1,0 +1,40 @@
+/** Runs kept plans of the lifetime simulation. Each is a case that a seed has found. */
+import { setImmediate } from 'node:timers/promises'
+import { expect, it } from 'vitest'
+import { runLifetime } from '../../../tools/runs/lifetime/run.ts'
+import type { keptPlans } from './lifetime-seeds.ts'
+
+/** What the stories of these plans must tell, or they have missed their cases. */
+export const told: Readonly<Record<string, string>> = {
+  'edits-during-a-merge.json': 'by the newcomer',
+  'edits-during-discard.json': 'by the newcomer',
+  'export-during-a-merge.json': 'joins (merge)',
+  'export-during-first-download.json': 'joins (empty)',
+  'forked-peer-decides.json': 'will end a conflict',
+  'forgotten-vote.json': 'recovers, because',
+  'merge-cancelled-twice.json': 'the merge of cy is cancelled',
+  'merge-from-a-room-of-its-own.json': 'deletes b in its own room',
+  'new-link-with-data-back.json': 'the switch of bob is cancelled',
+  'newcomer-misses-an-election.json': 'eve is killed during the join',
+  'offline-over-migrate-and-steps.json': 'is refused with VALIDATION',
+  'reads-amid-a-replace.json': 'restores a large file',
+  'recovery-amid-a-join.json': 'bob recovers',
+  'recovery-while-a-copy-merges.json': 'ada recovers',
+  'second-merge-of-a-migrated-copy.json': 'the merge of bob fails with TIMEOUT',
+  'switch-before-the-mover-is-back.json': 'the switch of bob is cancelled',
+  'switch-cut-short.json': 'the switch of bob will meet',
+  'ticket-during-first-join.json': 'joins (empty)',
+  'witness-full-amid-an-import.json': 'If a witness is full, raise its limit',
+  'witness-put-back-before-a-move.json': 'ada recovers',
+}
+
+export function testKept(plans: typeof keptPlans): void {
+  it.each(plans)('an app keeps its promises in $name, $plan.setup', async ({ name, plan, flags }) => {
+    // A run never returns to the event loop, which has to report the last one.
+    await setImmediate()
+    const { violations, judged, story } = await runLifetime(plan)
+    expect(violations, `harmonydb simulate --workload lifetime ${flags} --shrink`).toEqual([])
+    expect(judged.screens).toBeGreaterThan(0)
+    if (name in told) expect(story.join('\n')).toContain(told[name])
+  })
+}
