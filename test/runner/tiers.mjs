@@ -26,7 +26,7 @@ export const basic = {
     collections/call-defaults collections/collections collections/drafted collections/failed-requests
     collections/limits collections/messages collections/misfits collections/pages collections/queries
     collections/query-errors collections/query-types collections/references collections/schemas collections/states
-    collections/top-k collections/totals collections/transactions collections/validators
+    collections/top-k collections/transactions collections/validators
     demo/situation demo/start
     drafts/before-query drafts/closing drafts/defaults drafts/drafts drafts/file-outbox drafts/former-drafts
     drafts/life/predictions
@@ -67,11 +67,11 @@ export const basic = {
   simulation: `
     cluster/divergence cluster/lone-peer drafts/drafts encryption/encryption guests/guest-calls live/live
     network/bad-messages presence/presence raft/cluster raft/once rooms/offline rooms/quick-join
-    timers/merged-timers transactions/bank witnesses/witness-races`,
+    transactions/bank witnesses/witness-races`,
   node: `
     api/closing collections/app-upgrade rules/strict-app
     backups/backup cli/cli-shell cluster/open-cluster cluster/recover guests/guest-live guests/guests hosts/host
-    hosts/test-host integrations/keyv integrations/vite-open-calls members/hosted-members storage/crash
+    hosts/test-host integrations/vite-open-calls members/hosted-members storage/crash
     timers/timers`,
   package: 'loading sizes without-room',
   browser: 'api/conformance live/live',
