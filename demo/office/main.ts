@@ -40,7 +40,9 @@ let isPlaying = false
 
 function show(): void {
   for (const pane of panes) pane.update()
-  const sold = Math.max(...tills.map(till => till.holders.size))
+  // A till that is closed or cut off may have missed returns.
+  const online = tills.filter(({ peer, sold }) => peer.isOnline && sold !== undefined)
+  const sold = Math.max(...(online.length > 0 ? online : tills).map(till => till.sold ?? 0))
   const total = part('total', HTMLElement)
   setData(total, 'sold', String(sold))
   const many = sold === 1 ? '1 seat' : `${sold} seats`

@@ -84,9 +84,9 @@ function showSeat(seat: HTMLButtonElement, till: Till, number: number, isRefused
 function sentence({ outcome, peer }: Till): string {
   if (peer.state === 'failed') return peer.problem
   if (peer.state === 'opening') return 'Opening …'
-  if (peer.state === 'closed') return 'Closed without a word. The others go on.'
-  if (isRefusal(outcome) || peer.state === 'ready') return resultOf(outcome)
-  return 'Unplugged. What you choose now waits.'
+  if (peer.state === 'closed') return 'Closed without a word to the others.'
+  if (isRefusal(outcome) || peer.isOnline) return resultOf(outcome)
+  return `${peer.state === 'unplugged' ? 'Unplugged' : 'No leader in reach'}. What you choose now waits.`
 }
 
 function resultOf(outcome: Outcome): string {

@@ -16,6 +16,8 @@ export type Outcome =
 export class Till {
   readonly peer: PagePeer<Hall>
   holders: ReadonlyMap<number, string> = new Map()
+  /** The confirmed sales that it knows, once it has counted them. `holders` also has its drafts. */
+  sold: number | undefined
   /** Sells without looking whether the seat is free, as a database does that merges later. */
   careless = false
   private drafts: readonly Draft[] = []
@@ -27,7 +29,6 @@ export class Till {
   private readonly kept = new Set<string>()
   private readonly changed: () => void
   private followed: Hall | undefined
-  private hasRead = false
 
   constructor(peer: PagePeer<Hall>, changed: () => void) {
     this.peer = peer
@@ -41,7 +42,7 @@ export class Till {
   /** Before it has met the others, it may not know what they have sold. */
   get isInformed(): boolean {
     const { state } = this.peer
-    return this.hasRead && (state === 'ready' || state === 'unplugged')
+    return this.sold !== undefined && (state === 'ready' || state === 'unplugged')
   }
 
   /** A refusal stays until the customer asks for something else. */
@@ -90,12 +91,20 @@ export class Till {
     salesIn(db).subscribe(sales => {
       if (sales === undefined || db !== this.peer.db) return
       this.see(new Map(sales.map(({ seat, buyer }) => [seat, buyer])))
+      void this.count(db)
     })
     db.drafts.subscribe((drafts = []) => {
       if (db !== this.peer.db) return
       this.drafts = drafts
       this.changed()
+      void this.count(db)
     })
+  }
+
+  /** Unlike a live result, a direct read shows no drafts. It fails if the till is closed. */
+  private async count(db: Hall): Promise<void> {
+    this.sold = await db.collections.sales.count({}, { consistency: 'local' }).catch(() => this.sold)
+    this.changed()
   }
 
   private tell(outcome: Outcome): void {
@@ -112,7 +121,6 @@ export class Till {
 
   private see(holders: ReadonlyMap<number, string>): void {
     this.holders = holders
-    this.hasRead = true
     for (const seat of this.tickets) {
       const holder = holders.get(seat)
       if (holder === this.name) continue

@@ -83,6 +83,21 @@ test('no seat is sold twice: at the same moment, after an absence, and when the 
   expect(said.join()).not.toContain('free')
 })
 
+test('without a majority, a chosen seat waits, and does not count as sold', async ({ page }) => {
+  await page.goto(site.url)
+  await page.keyboard.press('Shift')
+  await ready(page, 3)
+  const ada = till(page, 'Ada')
+  for (const name of ['Ada', 'Bob', 'Cleo']) await till(page, name).getByTestId('unplug').click()
+  await ada.getByRole('button', { name: 'Seat 1, free' }).click()
+  await expect(ada.getByRole('button', { name: 'Seat 1, kept' })).toBeVisible()
+  await ada.getByTestId('unplug').click()
+  await expect(ada.getByTestId('message')).toHaveText('No leader in reach. What you choose now waits.')
+  await expect(page.getByTestId('total')).toHaveAttribute('data-sold', '0')
+  for (const name of ['Bob', 'Cleo']) await till(page, name).getByTestId('unplug').click()
+  await agreed(page, 1)
+})
+
 test('a visitor who only looks sees a refusal, and a phone joins the hall by its link', async ({
   page,
   launchOptions,
