@@ -262,3 +262,13 @@ describe('of a real run', () => {
     expect(story.lines.join('\n')).not.toContain('heartbeat')
   })
 })
+
+test('the leader of another cluster is labelled, because its term may be the same', () => {
+  const lines = trace(
+    [1, { event: 'role', ...state('p0', { role: 'leader', cluster: 'dddddddd' }) }],
+    [1, { event: 'role', ...state('p1', { role: 'leader' }) }],
+    [1, { event: 'role', ...state('p2') }],
+  )
+  const labels = diagram(lines, second, '').match(/(?<=>)[^<>]*leader t1/g)
+  expect(labels).toEqual(['other cluster: leader t1', 'leader t1'])
+})

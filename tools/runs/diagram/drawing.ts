@@ -5,7 +5,7 @@
 import { messageInWords } from '../words.ts'
 import { escaped, Labels, place as n } from './labels.ts'
 import type { Passage } from './matching.ts'
-import type { Call, FaultSpan, Life, Mark, Scene } from './model.ts'
+import { type Call, type FaultSpan, type Life, type Mark, mainCluster, type Scene } from './model.ts'
 import { TimeScale } from './scale.ts'
 import type { Span } from './window.ts'
 
@@ -46,9 +46,10 @@ export function drawing(scene: Scene, span: Span): string {
   const width = widthPx(lives.length)
   const height = topPx + scale.heightPx + bottomPx
   const labels = new Labels()
+  const main = mainCluster(lives)
   // In order of importance, because earlier labels choose their place first.
   const broken = violations.map((violation, nth) => violationMark(violation, nth, width, columns, at, labels))
-  const lanes = lives.map(life => lane(life, columns.get(life.peer)!, span, at, labels))
+  const lanes = lives.map(life => lane(life, main, columns.get(life.peer)!, span, at, labels))
   const bands = faultBands(faults, columns, span, at, labels)
   const rare = lives.map(life => marks(life, columns.get(life.peer)!, at, labels, kind => kind !== 'commit'))
   const arrows = scene.passages.map(passage => arrow(passage, columns, span, at, labels))
@@ -156,9 +157,16 @@ function faultBands(
   })
 }
 
-function lane({ stretches }: Life, x: number, span: Span, at: (ms: number) => number, labels: Labels): string[] {
+function lane(
+  { stretches }: Life,
+  main: string | undefined,
+  x: number,
+  span: Span,
+  at: (ms: number) => number,
+  labels: Labels,
+): string[] {
   const parts: string[] = []
-  for (const { fromMs, toMs, role, term, text } of stretches) {
+  for (const { fromMs, toMs, role, term, cluster, text } of stretches) {
     const y = at(Math.max(fromMs, span.fromMs))
     const height = Math.max(1, at(toMs) - y)
     parts.push(titled(`stretch ${role}`, `from ${seconds(fromMs)} to ${seconds(toMs)}: ${text}`))
@@ -170,7 +178,8 @@ function lane({ stretches }: Life, x: number, span: Span, at: (ms: number) => nu
           `<rect class="term" style="fill:hsl(${(term * 137) % 360} 65% 60%)" x="${n(x + lanePx / 2)}" y="${n(y)}" width="5" height="${n(height)}"/>`,
         )
     }
-    const label = role === 'down' ? 'down' : role === 'starting' ? '' : `${role} t${term}`
+    const where = cluster === main ? '' : 'other cluster: '
+    const label = role === 'down' ? 'down' : role === 'starting' ? '' : `${where}${role} t${term}`
     if (label !== '') parts.push(labels.text(label, x + 15, y + 6, 'start', [0, 6, 12]))
     parts.push('</g>')
   }

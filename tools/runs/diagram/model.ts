@@ -14,6 +14,8 @@ import type { Span } from './window.ts'
 export interface Stretch extends Span {
   readonly role: TracedState['role'] | 'starting' | 'down'
   readonly term: number
+  /** Terms of different clusters have nothing to do with each other. */
+  readonly cluster?: string
   readonly text: string
 }
 
@@ -129,7 +131,7 @@ class LifeReader {
     this.known = line
     const text = `${this.peer} is ${role} in term ${term}, vote ${vote ?? 'none'}, log to ${last}/${lastTerm}, committed ${commit}; ${configurationInWords(line)}; cluster ${cluster.slice(0, 6)}`
     if (before?.role !== role || before.term !== term || before.cluster !== cluster)
-      this.turn({ fromMs: ms, role, term, text })
+      this.turn({ fromMs: ms, role, term, cluster, text })
     const mark = (kind: Mark['kind'], label: string): void => void this.marks.push({ ms, kind, label, text })
     if (line.event === 'commit') mark('commit', `${commit}`)
     if (line.event === 'truncate' && before?.cluster === cluster) mark('truncate', `log cut to ${last}`)
@@ -140,6 +142,13 @@ class LifeReader {
     if (this.now !== undefined && toMs > this.now.fromMs) this.stretches.push({ ...this.now, toMs })
     this.now = next
   }
+}
+
+/** The cluster that has the most peers. A peer has one of its own until it joins. */
+export function mainCluster(lives: readonly Life[]): string | undefined {
+  const clusters = lives.flatMap(({ stretches }) => [...new Set(stretches.flatMap(({ cluster }) => cluster ?? []))])
+  const sizeOf = (cluster: string): number => clusters.filter(other => other === cluster).length
+  return clusters.toSorted((a, b) => sizeOf(b) - sizeOf(a))[0]
 }
 
 /** @param lines As kept by `LineWindow`. */
