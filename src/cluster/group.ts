@@ -124,7 +124,7 @@ export class Group {
   readonly clients: Clients
   /** Undefined while the group starts a new history. */
   replica: Replica | undefined
-  private readonly host: GroupHost
+  readonly host: GroupHost
   readonly engine: GroupEngine
   private readonly download = new Download()
   readonly forwarding: Forwarding

@@ -101,6 +101,11 @@ export class GroupLog {
     return this.start
   }
 
+  /** For the demo's drawings. */
+  get inside(): Pick<EntryOffsets, 'firstIndex' | 'lastIndex' | 'get'> {
+    return this.positions
+  }
+
   /** Keeps the hard state to be written later. */
   note(hardState: HardState): void {
     this.lazyHardState = hardState

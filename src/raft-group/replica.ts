@@ -84,7 +84,7 @@ export class Replica {
   private exchange: SnapshotExchange | undefined
   private readonly pieceBytesMax: number
   private readonly checkpointed: CheckpointedGroup
-  private readonly log: GroupLog
+  readonly log: GroupLog
   private readonly lease: Lease
   private readonly election: LoneElection
   private ticks = 0

@@ -117,6 +117,11 @@ export class PagedEngine implements GroupEngine, SharedTree {
     return this.appliedIndex
   }
 
+  /** For the demo's drawings. */
+  get inside(): { readonly tree: BTree; readonly store: PageStore; readonly history: HistoryRuns | undefined } {
+    return { tree: this.tree, store: this.store, history: this.history }
+  }
+
   /** True while the tree is between two states. */
   private get midway(): boolean {
     return this.filling || this.batch?.midway === true

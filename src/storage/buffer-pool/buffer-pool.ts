@@ -456,6 +456,11 @@ export class BufferPool implements BudgetedCache {
     return { frames: this.frames, resident, dirty: this.dirtyCount, ...this.counts }
   }
 
+  /** For the demo's drawings. */
+  get inside(): Replacement['inside'] & { readonly header: ArrayLike<number> } {
+    return { ...this.replacement.inside, header: this.header }
+  }
+
   private settle(frame: number, page: PageId): void {
     this.header[frame * words + pageWord] = page
     this.nextVersion(frame)
@@ -596,7 +601,7 @@ export class BufferPool implements BudgetedCache {
     return ((this.header[frame * words + pageWord] as number) >>> 0) as PageId
   }
 
-  private isDirty(frame: number): boolean {
+  isDirty(frame: number): boolean {
     return ((this.header[frame * words + flagsWord] as number) & dirty) !== 0
   }
 

@@ -12,6 +12,11 @@ export class Replacement {
     this.used = used
   }
 
+  /** For the demo's drawings. */
+  get inside(): { readonly used: ArrayLike<number>; readonly hand: number } {
+    return { used: this.used, hand: this.hand }
+  }
+
   /** The pool has another number of frames now. */
   moveTo(used: Uint8Array): void {
     used.set(this.used.subarray(0, used.length))

@@ -107,6 +107,11 @@ export class HistoryRuns {
     return { from: this.horizonOf(0), bytes }
   }
 
+  /** For the demo's drawings. */
+  get inside(): readonly Run[] {
+    return this.runs
+  }
+
   /** All versions of this group that ended later are here. */
   private horizonOf(group: number): number {
     return Math.max(this.groups.get(group)?.from ?? 0, this.runs[0]?.groups.get(group)?.before ?? 0)

@@ -397,7 +397,7 @@ export class PageStore implements PageSource {
     verifyContents(durable, pages, pageBytes, this.codec, visit, done)
   }
 
-  private extentOf(page: PageId): Extent | undefined {
+  extentOf(page: PageId): Extent | undefined {
     return this.table.get(page) ?? this.copies.get(page)?.extent
   }
 
