@@ -23,7 +23,13 @@ const contentSecurityPolicy: Plugin = {
 }
 
 /** The demos, in the order of the navigation. */
-const pages = { 'index.html': 'Box office', 'witness.html': 'Witness', 'bank.html': 'Bank', 'cluster.html': 'Cluster' }
+const pages = {
+  'index.html': 'Box office',
+  'witness.html': 'Witness',
+  'bank.html': 'Bank',
+  'cluster.html': 'Cluster',
+  'engine.html': 'Engine',
+}
 
 const styles = ['./page/style.css', './page/parts.css']
 const head = `

@@ -155,7 +155,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   examples: [],
   site: ['scripts'],
   scripts: [],
-  demo: ['scripts', 'integrations/devtools'],
+  demo: ['scripts', 'integrations/devtools', 'platform/simulation'],
   root: ['test', 'scripts'],
   test: [
     ...layers,
@@ -253,6 +253,11 @@ const exceptions: readonly Exception[] = [
     from: 'demo/witness/stored-log.ts',
     to: /^(src\/(base|cluster\/witness|core-ports|raft|witness)|platform\/browser\/worker)\//,
     why: 'the demo shows the encrypted entries of a witness, which no public call returns',
+  },
+  {
+    from: 'demo/engine/inside.ts',
+    to: /^src\/(base|cluster|core-ports|raft|raft-group|storage)\//,
+    why: 'the demo draws logs, pages and frames, which no public call returns',
   },
   {
     from: 'tools/cli/stored-collections.ts',
