@@ -3,6 +3,7 @@
 import type { Database } from '../../src/api/types.ts'
 import { HarmonyError } from '../../src/base/errors.ts'
 import { optionsOf } from '../../src/core-ports/option-names.ts'
+import { createAnnouncer } from './adopted.ts'
 import { action, el, svg } from './dom.ts'
 import { createFrame, createHost, type Frame, panels } from './frame.ts'
 import type { DevtoolsOptions, OpenDatabase, PanelName } from './options.ts'
@@ -13,7 +14,7 @@ import { recall, remember } from './tab-memory.ts'
 
 export type { DevtoolsOptions, PanelName } from './options.ts'
 
-const closedCheckMs = 500
+const checkMs = 500
 const mounted = new Set<object>()
 /** There is room for one floating panel. */
 let unmountFloating: (() => void) | undefined
@@ -40,13 +41,30 @@ export function mountDevtools(database: OpenDatabase, options?: DevtoolsOptions)
   const { host, root } = createHost()
   const shown = { names, pageRows, first: declared.length === 0 ? 'keys' : undefined }
   const frame = target === undefined ? float(root, sourceOf(db), shown, open) : createFrame(sourceOf(db), shown)
-  const unsubscribe = db.cluster.subscribe(frame.changed)
-  const check = setInterval(() => target === undefined && insideOf(db).isClosed && unmount(), closedCheckMs)
+  const announce = createAnnouncer()
+  const unsubscribe = db.cluster.subscribe(() => {
+    frame.changed()
+    announceAdopted() // The timers of a hidden tab may be a minute late.
+  })
+  const check = setInterval(() => {
+    announceAdopted()
+    if (target === undefined && insideOf(db).isClosed) unmount()
+  }, checkMs)
+
+  function announceAdopted(): void {
+    if (!names.includes('room')) return
+    try {
+      announce(db.status().adopted)
+    } catch {
+      announce([]) // The database has ended. The panel shows why.
+    }
+  }
 
   function unmount(): void {
     if (!mounted.delete(host)) return
     clearInterval(check)
     unsubscribe()
+    announce([])
     frame.stop()
     host.remove()
     if (mounted.size === 0) delete tracing.tracer

@@ -1,12 +1,13 @@
 /** The members as a list (`mesh-drawing.ts` draws them). Rows are updated in place. */
 import type { ClusterStatus, Member } from '../../../src/api/types.ts'
+import type { Adopters } from '../adopted.ts'
 import { el, moveFocus, setData, setText, svg } from '../dom.ts'
 import { countOf, formatCount, formatMs, shortId } from '../format.ts'
 import { drawMesh, nameOf } from './mesh-drawing.ts'
 
 export interface Members {
   readonly element: HTMLElement
-  update(members: readonly Member[], status: ClusterStatus): void
+  update(members: readonly Member[], status: ClusterStatus, adopters: Adopters): void
 }
 
 interface Row {
@@ -26,6 +27,11 @@ export function createMembers(handOver: (id: string) => void): Members {
     el('span', { class: `key key-${name}` }, text),
   )
   const figure = el('figure', {}, mesh, el('figcaption', {}, ...legend))
+  const adoption = el(
+    'p',
+    { class: 'quiet', 'data-testid': 'adoption', hidden: true },
+    'The data of a closed tab are still on disk. An open tab runs that replica, so its vote still counts.',
+  )
   const rows = new Map<string, Row>()
   let drawn = ''
 
@@ -43,8 +49,8 @@ export function createMembers(handOver: (id: string) => void): Members {
   }
 
   return {
-    element: el('div', { class: 'stack' }, count, el('div', { class: 'cluster-body' }, figure, list)),
-    update(members, status) {
+    element: el('div', { class: 'stack' }, count, el('div', { class: 'cluster-body' }, figure, list), adoption),
+    update(members, status, adopters) {
       const sorted = [...members].sort((a, b) => (a.id < b.id ? -1 : 1))
       for (const [id, row] of rows) {
         if (sorted.some(member => member.id === id)) continue
@@ -56,43 +62,43 @@ export function createMembers(handOver: (id: string) => void): Members {
         const row = rows.get(member.id) ?? makeRow(member.id)
         rows.set(member.id, row)
         if (list.children[i] !== row.item) list.insertBefore(row.item, list.children[i] ?? null)
-        showRow(row, member, status)
+        const adopter = member.self ? undefined : adopters.get(member.id)
+        showRow(row, member, status, adopter)
         const canLead =
-          status.role === 'leader' && !member.self && member.role === 'voter' && member.state === 'connected'
+          status.role === 'leader' && adopter === undefined && member.role === 'voter' && member.state === 'connected'
         if (!canLead) moveFocus(row.hand, list)
         row.hand.hidden = !canLead
       })
       setText(count, summary(sorted, status))
       setData(count, 'cluster', status.clusterId)
-      const picture = JSON.stringify(sorted.map(m => [m.id, m.role, m.state, m.kind, m.leader, rttText(m)]))
-      if (picture !== drawn) drawMesh(mesh, sorted)
+      adoption.hidden = !sorted.some(({ id }) => adopters.has(id))
+      const picture = JSON.stringify(
+        sorted.map(m => [m.id, m.role, m.state, m.kind, m.leader, rttText(m), adopters.get(m.id)]),
+      )
+      if (picture !== drawn) drawMesh(mesh, sorted, adopters)
       drawn = picture
     },
   }
 }
 
-function showRow(row: Row, member: Member, status: ClusterStatus): void {
+function showRow(row: Row, member: Member, status: ClusterStatus, adopter: string | undefined): void {
   const { item } = row
   setData(item, 'role', member.role)
   setData(item, 'leader', String(member.leader))
   setData(item, 'state', member.state)
   setData(item, 'kind', member.kind)
-  setText(
-    row.note,
-    member.self
-      ? nameOf(member)
-      : member.server
-        ? 'server'
-        : member.kind === 'node'
-          ? 'Node'
-          : member.kind === 'tab'
-            ? 'tab'
-            : 'unknown',
-  )
+  setData(item, 'adopted', String(adopter !== undefined))
+  setText(row.note, adopter === undefined ? kindText(member) : `closed; runs in ${adopter}`)
   const rank = member.leader ? 'leader' : member.role
   setText(row.rank, rank)
   setData(row.rank, 'role', rank)
   setText(row.link, linkText(member, status))
+}
+
+function kindText(member: Member): string {
+  if (member.self) return nameOf(member)
+  if (member.server) return 'server'
+  return member.kind === 'node' ? 'Node' : member.kind
 }
 
 function linkText(member: Member, status: ClusterStatus): string {
@@ -107,24 +113,39 @@ const rttText = (member: Member): string => (member.rttMs === undefined ? '' : f
 
 function summary(members: readonly Member[], status: ClusterStatus): string {
   if (members.length === 0) return 'no members yet'
+  if (status.health === 'left') return 'This peer has left. These are the members that it knew last'
   if (status.witness !== undefined && members.every(member => member.role === 'learner'))
     return `${countOf(members.length, 'member')}. The witness votes, so any one device can commit`
   if (members.length === 1) return '1 member. With three, any one can crash'
   const voters = members.filter(member => member.role === 'voter').length
   const learners = members.length - voters
   const many = `${members.length} members`
-  const quorum = `${Math.floor(voters / 2) + 1} of ${voters} voters make a quorum`
+  const quorum =
+    voters === 1 ? 'the only voter commits alone' : `${Math.floor(voters / 2) + 1} of ${voters} voters make a quorum`
   const text = learners === 0 ? `${many}, ${quorum}` : `${many}, ${quorum}, ${learners} learning`
   return `${text}. ${closing(members, status)}`
 }
 
 /** What closing a member means for the others. */
 function closing(members: readonly Member[], status: ClusterStatus): string {
+  // Without a leader, this peer cannot tell whether the others write.
+  if (status.health === 'no-quorum') return 'This peer has no quorum, so it cannot write'
+  if (status.health === 'electing') return 'Writes wait for a leader'
   if (status.voters === 'servers' && members.some(member => member.server && member.role === 'voter'))
     return 'Only servers vote: close tabs whenever you like'
-  const essential = members.filter(member => member.essential)
+  // An absent tab is `essential` if its browser is, although writes go on without it.
+  const present = members.filter(({ state }) => state === 'self' || state === 'connected')
+  const essential = present.filter(member => member.essential)
   if (essential.length === 0) return 'Any one browser can be lost'
   // One tab can be closed: another tab of its browser then runs its replica.
-  if (essential.every(member => member.kind === 'tab')) return 'Writes stop if a browser with a voting tab closes'
-  return `Writes stop without ${essential.map(member => shortId(member.id)).join(' or ')}`
+  const tabs = essential.filter(({ kind }) => kind === 'tab')
+  const others = essential.filter(({ kind }) => kind !== 'tab')
+  const isAnyBrowser = tabs.length === present.filter(({ kind, role }) => kind === 'tab' && role === 'voter').length
+  const causes = [
+    tabs.length > 0 && `if ${isAnyBrowser ? 'a browser with a voting tab' : `the browser of ${anyOf(tabs)}`} closes`,
+    others.length > 0 && `without ${anyOf(others)}`,
+  ]
+  return `Writes stop ${causes.filter(Boolean).join(', or ')}`
 }
+
+const anyOf = (members: readonly Member[]): string => members.map(({ id }) => shortId(id)).join(' or ')

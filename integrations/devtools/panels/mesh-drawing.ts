@@ -4,6 +4,7 @@
  * others stand for links that only those peers know.
  */
 import type { Member } from '../../../src/api/types.ts'
+import type { Adopters } from '../adopted.ts'
 import { svg } from '../dom.ts'
 import { formatMs, shortId } from '../format.ts'
 
@@ -16,7 +17,7 @@ const width = 400
 const height = 330
 const middle: Point = { x: width / 2, y: height / 2 - 1 }
 
-export function drawMesh(target: SVGSVGElement, members: readonly Member[]): void {
+export function drawMesh(target: SVGSVGElement, members: readonly Member[], adopters: Adopters): void {
   const places = new Map(members.map((member, i) => [member.id, place(i, members.length)] as const))
   const self = members.find(member => member.self)
   const radius = members.length > 7 ? 10 : 15
@@ -45,10 +46,10 @@ export function drawMesh(target: SVGSVGElement, members: readonly Member[]): voi
     const at = between(from, to, crowded ? 0.68 : 0.5)
     labels.push(svg('text', { class: 'mesh-rtt', x: at.x, y: at.y + 4 }, label))
   }
-  const nodes = members.map(member => node(member, places.get(member.id)!, radius))
+  const nodes = members.map(member => node(member, places.get(member.id)!, radius, adopters.get(member.id)))
   if (members.length === 1) labels.push(svg('text', { class: 'mesh-rtt', x: middle.x, y: middle.y + 62 }, 'alone'))
   target.replaceChildren(...lines, ...nodes, ...labels)
-  target.setAttribute('aria-label', summary(members))
+  target.setAttribute('aria-label', summary(members, adopters))
 }
 
 function place(i: number, count: number): Point {
@@ -59,14 +60,18 @@ function place(i: number, count: number): Point {
   return { x: middle.x + Math.cos(angle) * wide, y: middle.y + Math.sin(angle) * high }
 }
 
-function node(member: Member, at: Point, radius: number): SVGElement {
+function node(member: Member, at: Point, radius: number, adopter: string | undefined): SVGElement {
   const marks: SVGElement[] = []
   if (member.leader) marks.push(shape(member, at, radius + 5, 'mesh-ring'))
   marks.push(shape(member, at, radius, 'mesh-body'))
   const nameY = at.y < middle.y - 1 ? at.y - radius - 11 : at.y + radius + 20
   const name = svg('text', { class: 'mesh-name', x: at.x, y: nameY }, nameOf(member))
-  const title = svg('title', {}, `${member.id}: ${member.leader ? 'leader' : member.role}, ${member.state}`)
-  return svg('g', { class: `mesh-node mesh-node-${member.state}`, 'data-role': member.role }, title, ...marks, name)
+  if (adopter !== undefined)
+    marks.push(svg('text', { class: 'mesh-rtt', x: at.x, y: nameY + (nameY < at.y ? -15 : 15) }, 'closed'))
+  const state = adopter === undefined ? member.state : `closed; runs in ${adopter}`
+  const title = svg('title', {}, `${member.id}: ${member.leader ? 'leader' : member.role}, ${state}`)
+  const data = { 'data-role': member.role, 'data-adopted': String(adopter !== undefined) }
+  return svg('g', { class: `mesh-node mesh-node-${member.state}`, ...data }, title, ...marks, name)
 }
 
 /** Tabs are round, Node processes are square. */
@@ -91,9 +96,10 @@ function linkLabel(member: Member, crowded: boolean): string {
   return member.rttMs === undefined ? '' : formatMs(member.rttMs)
 }
 
-function summary(members: readonly Member[]): string {
+function summary(members: readonly Member[], adopters: Adopters): string {
   const leader = members.find(member => member.leader)
   const reached = members.filter(isHere).length
+  const closed = members.filter(({ id }) => adopters.has(id)).length
   const lead = leader === undefined ? 'no leader' : `led by ${nameOf(leader)}`
-  return `${members.length === 1 ? '1 member' : `${members.length} members`}, ${lead}, linked to ${reached} of ${Math.max(0, members.length - 1)} others`
+  return `${members.length === 1 ? '1 member' : `${members.length} members`}, ${lead}, linked to ${reached} of ${Math.max(0, members.length - 1)} others${closed > 0 ? `, ${closed} closed` : ''}`
 }

@@ -1,4 +1,5 @@
 /** The panel of the room: what this peer or guest is there, the members, and the links to them. */
+import { findAdopters } from '../adopted.ts'
 import { action, el, setAvailable } from '../dom.ts'
 import { countOf, formatBytes, formatCount, shortId } from '../format.ts'
 import { poll } from '../poll.ts'
@@ -34,14 +35,21 @@ export function roomPanel({ source, isGuest }: PanelContext): Panel {
   }
 
   const reading = poll(
-    () => source.room(),
+    async () => {
+      const room = await source.room()
+      return { ...room, adopters: await findAdopters(room.adopted) }
+    },
     room => {
       members.element.hidden = isGuest()
       test.hidden = isGuest() || room.status.room === undefined
-      members.update(room.members, room.status)
+      members.update(room.members, room.status, room.adopters)
       showFacts(factsOf(room, isGuest()))
     },
-    error => showFacts({ Error: problemText(error) }),
+    error => {
+      // The last list would go on naming a leader and live links.
+      members.element.hidden = true
+      showFacts({ Error: problemText(error) })
+    },
   )
   const bar = el('div', { class: 'bar spread' }, facts, test)
   return { element: el('div', { class: 'room' }, bar, alert.element, checks, members.element), polls: [reading] }
@@ -59,7 +67,7 @@ function factsOf({ status, storage, members }: Answer<'room'>, isGuest: boolean)
       Room: room,
       Witness: status.witness,
       'Waiting for': missing?.join('; ') || undefined,
-      Level: level?.toString(),
+      Level: level === undefined ? undefined : `${level} (format version)`,
       Applied: formatCount(status.appliedIndex),
       Data: stored,
     }

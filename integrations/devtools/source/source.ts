@@ -73,7 +73,11 @@ export function sourceOf(
       return current && rows && { rows, total: current.length }
     },
 
-    room: async () => ({ status: db.cluster.status(), members: db.cluster.members(), storage: db.status().storage }),
+    async room() {
+      const { storage, adopted } = db.status()
+      return { status: db.cluster.status(), members: db.cluster.members(), storage, adopted }
+    },
+
     diagnose: async () => db.cluster.diagnose(),
     transferLeadership: async ({ to }: { readonly to: string }) => db.cluster.transferLeadership(to),
   }
