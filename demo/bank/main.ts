@@ -1,7 +1,7 @@
 /** Starts the bank: three tellers on this page, or one more in banks that are open already. */
 import { open } from 'harmonydb'
 import { el, onPress, setAvailable, setData, setText } from '../../integrations/devtools/dom.ts'
-import { formatCount } from '../../integrations/devtools/format.ts'
+import { countOf, formatCount } from '../../integrations/devtools/format.ts'
 import type { Database } from '../../src/api/types.ts'
 import { pause, throttled } from '../page/pace.ts'
 import { button, part } from '../page/parts.ts'
@@ -92,21 +92,21 @@ function show(): void {
   tellers.forEach(({ peer, done }, i) => {
     const { item, note } = items[i]!
     setData(item, 'state', peer.state)
-    const made = done === 1 ? '1 transfer' : `${formatCount(done)} transfers`
-    setText(
-      note,
-      peer.state === 'failed'
-        ? peer.problem
-        : peer.state === 'closed'
-          ? 'crashed'
-          : peer.state === 'opening'
-            ? 'opening'
-            : made,
-    )
+    setText(note, noteOf(peer, done))
   })
   const ready = tellers.filter(({ peer }) => peer.isOnline).length
   setAvailable(button('crash'), ready > 1 && !isCrashing && isOpen)
   button('run').setAttribute('aria-checked', String(isRunning))
+}
+
+function noteOf({ state, problem, isOnline, adopted }: PagePeer, done: number): string {
+  if (state === 'failed') return problem
+  if (state === 'closed') return 'crashed'
+  if (state === 'opening') return 'opening'
+  const notes = [countOf(done, 'transfer')]
+  if (!isOnline) notes.push('waits for a leader')
+  if (adopted.length > 0) notes.push(`also votes for ${countOf(adopted.length, 'closed teller')}`)
+  return notes.join('; ')
 }
 
 /** Crashes a teller, and asks the others what became of its transfers. */

@@ -31,7 +31,9 @@ export function createPeerPanel(): PeerPanel {
   return {
     update(status, situation) {
       setText(health, situation.label)
-      setData(health, 'health', status === undefined ? situation.name : status.health)
+      // The status of a dead peer is stale, and a peer that still joins leads only itself.
+      const isOutside = ['dead', 'joining', 'left'].includes(situation.name)
+      setData(health, 'health', status === undefined || isOutside ? situation.name : status.health)
       setData(health, 'tone', situation.tone)
       const gone = situation.name === 'dead'
       showWork(works.get('local'), situation.local, gone)
@@ -41,19 +43,17 @@ export function createPeerPanel(): PeerPanel {
       setText(id, shortId(status.self))
       setData(id, 'id', status.self)
       id.title = status.self
-      const roleName = gone ? 'dead' : status.health === 'left' ? 'left' : status.role
+      const roleName = isOutside ? situation.name : status.role
       setText(role, roleName)
       setData(role, 'role', roleName)
       setText(figures.term, formatCount(status.term))
       setText(figures.commit, formatCount(status.commitIndex))
       setText(figures.applied, formatCount(status.appliedIndex))
       setData(figures.applied, 'lag', status.lag > 0 ? 'behind' : 'level')
-      setText(
-        leader,
-        status.leader === undefined ? 'none' : status.leader === status.self ? 'this tab' : shortId(status.leader),
-      )
-      setData(leader, 'id', status.leader ?? '')
-      leader.title = status.leader ?? 'No leader is known here'
+      const leaderId = isOutside ? undefined : status.leader
+      setText(leader, leaderId === undefined ? 'none' : leaderId === status.self ? 'this tab' : shortId(leaderId))
+      setData(leader, 'id', leaderId ?? '')
+      leader.title = leaderId ?? 'No leader is known here'
     },
     updateStorage(status) {
       const { kind, durability, logBytes } = status.storage

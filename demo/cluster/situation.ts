@@ -25,6 +25,8 @@ export interface Situation {
 export interface Known {
   readonly phase: Phase
   readonly cut: boolean
+  /** No other member votes, so this one needs none of them to commit. */
+  readonly isSoleVoter: boolean
   readonly status: ClusterStatus | undefined
   /** The cause of `conflict` or `failed`. */
   readonly problem: string
@@ -49,7 +51,7 @@ export function situationOf(known: Known): Situation {
         none,
       )
     case 'failed':
-      return say('failed', 'Failed', 'bad', 'The database did not open or join', known.problem, none)
+      return say('failed', 'Failed', 'bad', 'The database did not open or join', known.problem, outsideRoom(known))
     case 'conflict':
       return say(
         'conflict',
@@ -57,7 +59,7 @@ export function situationOf(known: Known): Situation {
         'bad',
         'This tab and the room both hold data',
         `${known.problem} Two databases are never merged silently. This tab continues alone with its own copy; discard that copy to join, or choose another room.`,
-        known.status?.health === 'solo' || known.status?.health === 'ok' ? all : localOnly,
+        outsideRoom(known),
       )
     case 'leaving':
       return say(
@@ -74,25 +76,39 @@ export function situationOf(known: Known): Situation {
   }
 }
 
-function situationOfMember({ phase, cut, status }: Known): Situation {
+const hasLeader = (status: ClusterStatus | undefined): boolean => status?.health === 'solo' || status?.health === 'ok'
+
+/** A database that has failed to join is still open. */
+const outsideRoom = ({ status }: Known) => (status === undefined ? none : hasLeader(status) ? all : localOnly)
+
+function situationOfMember({ phase, cut, isSoleVoter, status }: Known): Situation {
   const health = status?.health
+  if (cut && isSoleVoter && hasLeader(status))
+    return say(
+      'cut',
+      'Cut off',
+      'warn',
+      'This tab is cut off, and still writes',
+      'It is the only voter, so it is a majority by itself. Reconnect it and open three tabs: then all three vote, and one that is cut off cannot write.',
+      all,
+    )
   if (cut && health !== 'left')
     return say(
       'cut',
       'Cut off',
       'bad',
       'This tab is cut off',
-      'All traffic to and from the other members is dropped. Local reads still work from this replica; linearizable reads and writes fail with NO_QUORUM. Reconnect this tab and it catches up.',
+      'All traffic to and from the other members is dropped. Local reads still work from this replica; linearizable reads and writes fail with NO_QUORUM. Reconnect this tab and it catches up. The cut spares any replicas of closed tabs that run here.',
       localOnly,
     )
-  if (phase === 'joining' && (health === undefined || health === 'solo'))
+  if (phase === 'joining' && (health === undefined || hasLeader(status)))
     return say(
       'joining',
       'Joining',
       'calm',
       'Looking for the room',
-      'Looking for members before creating a new cluster.',
-      waiting,
+      'Looking for members before creating a new cluster. Until it has found them, a new tab writes only to its own copy, which may then conflict with the room’s data.',
+      hasLeader(status) ? all : waiting,
     )
   switch (health) {
     case undefined:
@@ -112,7 +128,7 @@ function situationOfMember({ phase, cut, status }: Known): Situation {
         'No quorum',
         'bad',
         'No quorum: this tab cannot reach a majority of the voters',
-        'Local reads still work from this replica. Linearizable reads and writes fail with NO_QUORUM until enough voters are back.',
+        'Local reads still work from this replica. Linearizable reads and writes fail with NO_QUORUM until enough voters are back. If they are closed tabs of this browser, an open tab takes over their replicas within seconds, and calls wait for that.',
         localOnly,
       )
     case 'electing':

@@ -65,7 +65,12 @@ export class PagePeer<D extends Database = Database> {
   get leads(): boolean {
     const leader = this.status?.leader
     if (leader === undefined || this.state !== 'ready') return false
-    return leader === this.status?.self || this.opened!.status().adopted.includes(leader)
+    return leader === this.status?.self || this.adopted.includes(leader)
+  }
+
+  /** The closed peers whose replicas it runs. Their votes still count. */
+  get adopted(): readonly string[] {
+    return this.state === 'ready' ? this.opened!.status().adopted : []
   }
 
   /** Resolves when the storage is open; joining the room continues. */
@@ -88,6 +93,7 @@ export class PagePeer<D extends Database = Database> {
         worker: () => worker,
         onEvent: event => {
           if (event.type === 'error' && fatal.has(event.error.code) && this.worker === worker) this.fail(event.error)
+          if (event.type === 'adopted' || event.type === 'returned') this.changed()
         },
       })
       this.opened = db

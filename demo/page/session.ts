@@ -31,6 +31,7 @@ export async function openSession(settings: Settings, onEvent: (event: DatabaseE
   const workers: Worker[] = []
   const db = await open({
     name: settings.storeName,
+    storage: settings.storage,
     tabs: 'separate', // The tabs form the cluster.
     worker: () => {
       const worker = new Worker(new URL('../../platform/browser/worker/entry.ts', import.meta.url), {

@@ -1,7 +1,7 @@
 /**
- * Settings from the page's address: `?room=`, `?secret=` and `?signal=` (a WebSocket address,
- * `none`, or nothing for the page's own origin). The default secret is public on purpose: it
- * protects nothing, and only lets the demo start with one click.
+ * Settings from the page's address: `?room=`, `?secret=`, `?storage=indexeddb`, `?link=webrtc` and
+ * `?signal=` (a WebSocket address, `none`, or nothing for the page's own origin). The default
+ * secret is public on purpose: it protects nothing, and only lets the demo start with one click.
  */
 
 export const publicSecret = 'hs1_thissecretispublicsoitprotectsnothing'
@@ -21,6 +21,9 @@ export interface Settings {
    * One store for each room, so that a tab that changes rooms does not carry data into the new one.
    */
   readonly storeName: string
+  readonly storage: 'auto' | 'indexeddb'
+  /** Also between the tabs of one browser. */
+  readonly wantsWebRtc: boolean
 }
 
 export function readSettings(address: URL): Settings {
@@ -32,6 +35,8 @@ export function readSettings(address: URL): Settings {
     secretIsPublic: secret === publicSecret,
     signalUrl: signalUrlOf(address),
     storeName: `demo-${room.replace(/[^\w-]+/g, '_')}`,
+    storage: address.searchParams.get('storage') === 'indexeddb' ? 'indexeddb' : 'auto',
+    wantsWebRtc: address.searchParams.get('link') === 'webrtc',
   }
 }
 

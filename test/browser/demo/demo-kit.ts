@@ -2,9 +2,9 @@
  * Helpers for the demo's tests: the built page and signalling on one loopback origin, a Node peer
  * from the built command line, and a tab as a visitor sees it (only through the page's elements).
  */
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -93,9 +93,18 @@ export async function startNodePeer(site: Pick<DemoSite, 'signalUrl'>, address: 
   const { room, secret } = readSettings(new URL(address))
   const dir = await mkdtemp(join(tmpdir(), 'harmonydb-demo-'))
   const where = ['--dir', dir, '--room', room, '--secret', secret, '--signaling', site.signalUrl, '--port', '0']
-  const child = spawn(process.execPath, [commandLine, 'serve', '--json', ...where], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
+  return joinedPeer(spawn(process.execPath, [commandLine, 'serve', '--json', ...where]), dir)
+}
+
+/** Gives the page's command to a shell, in a folder that stands for the clone. */
+export async function startByCommand(command: string): Promise<NodePeer> {
+  const cwd = await mkdtemp(join(tmpdir(), 'harmonydb-demo-'))
+  await symlink(join(root, 'dist'), join(cwd, 'dist'))
+  const peer = await joinedPeer(spawn('sh', ['-c', `exec ${command} --json`], { cwd }), cwd)
+  return { ...peer, dir: join(cwd, /--dir (\S+)/.exec(command)![1]!) }
+}
+
+async function joinedPeer(child: ChildProcessWithoutNullStreams, dir: string): Promise<NodePeer> {
   let said = ''
   const closed = new Promise<void>(resolve => child.on('close', () => resolve()))
   const joined = new Promise<void>(resolve => {

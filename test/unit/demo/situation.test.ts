@@ -17,7 +17,7 @@ const status = (health: Health): ClusterStatus => ({
   lag: 0,
 })
 const say = (known: Partial<Known>): Situation =>
-  situationOf({ phase: 'member', cut: false, status: status('ok'), problem: '', ...known })
+  situationOf({ phase: 'member', cut: false, isSoleVoter: false, status: status('ok'), problem: '', ...known })
 const works = ({ local, linearizable, writes }: Situation): string => `${local} ${linearizable} ${writes}`
 
 describe('the description of this tab', () => {
@@ -33,6 +33,20 @@ describe('the description of this tab', () => {
       expect(situation.title).toBeTruthy()
       expect(situation.text).toContain('NO_QUORUM')
     }
+  })
+
+  test('the only voter goes on when it is cut off', () => {
+    expect(works(say({ cut: true, isSoleVoter: true }))).toBe('yes yes yes')
+  })
+
+  test('a peer that still joins is not called healthy, and writes to its own copy', () => {
+    expect(say({ phase: 'joining' }).label).toBe('Joining')
+    expect(works(say({ phase: 'joining', status: status('solo') }))).toBe('yes yes yes')
+  })
+
+  test('a database works after a failed join, but not after a failed open', () => {
+    expect(works(say({ phase: 'failed', status: status('solo') }))).toBe('yes yes yes')
+    expect(works(say({ phase: 'failed', status: undefined }))).toBe('no no no')
   })
 
   test('while electing, writes wait', () => {
