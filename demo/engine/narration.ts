@@ -1,4 +1,4 @@
-/** Says in sentences how two views differ. */
+/** Says in sentences how two views differ. A change without a sentence gets no step of its own. */
 import {
   type LogView,
   levelsOf,

@@ -77,8 +77,8 @@ function drawMessage({ label, isBlocked }: MessageView, [x1, y1]: Point, [x2, y2
 }
 
 export function drawLogs({ indexes, rows }: LogTable): HTMLElement {
-  const heads = indexes.map((at, n) =>
-    el('th', { scope: 'col' }, n > 0 && indexes[n - 1] !== at - 1 ? `… ${at}` : String(at)),
+  const heads = indexes.map((index, n) =>
+    el('th', { scope: 'col' }, n > 0 && indexes[n - 1] !== index - 1 ? `… ${index}` : String(index)),
   )
   return el(
     'table',

@@ -1,4 +1,4 @@
-/** The scenes about one Raft group. */
+/** The scenes about one Raft group: partitions, reads, log compaction and membership. */
 import { entriesOf, lastIndexes, raftOf } from '../inside.ts'
 import { list } from '../narration.ts'
 import { type Action, answerOf, type Scene, type Stage } from '../stage.ts'
