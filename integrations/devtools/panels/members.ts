@@ -140,7 +140,7 @@ function closing(members: readonly Member[], status: ClusterStatus): string {
   // One tab can be closed: another tab of its browser then runs its replica.
   const tabs = essential.filter(({ kind }) => kind === 'tab')
   const others = essential.filter(({ kind }) => kind !== 'tab')
-  const isAnyBrowser = tabs.length === present.filter(({ kind, role }) => kind === 'tab' && role === 'voter').length
+  const isAnyBrowser = present.every(one => one.essential || one.kind !== 'tab' || one.role !== 'voter')
   const causes = [
     tabs.length > 0 && `if ${isAnyBrowser ? 'a browser with a voting tab' : `the browser of ${anyOf(tabs)}`} closes`,
     others.length > 0 && `without ${anyOf(others)}`,
