@@ -171,7 +171,7 @@ export const gated = {
   browser: {
     only: 'api/conformance examples/examples live/live releases/released*',
   },
-  demo: { only: 'demo/demo-bank' },
+  demo: { only: 'demo/demo-bank demo/demo-steps' },
   chromium: { only: 'api/blobs tabs/tabs' },
   firefox: { only: 'examples/manual storage/storage tabs/tabs' },
   webkit: { only: 'examples/manual storage/storage tabs/tabs' },
