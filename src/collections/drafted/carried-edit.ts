@@ -14,7 +14,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
-import { awaited, carriedOut, type Soon, type Steps } from '../schema/validation.ts'
+import { awaited, type Coroutine, carriedOut, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { type Edit, replacedOf, updateOf } from '../write/edits.ts'
 import { type AuthorsChange, authorsChange, type OldDraft } from './authors-change.ts'
@@ -36,7 +36,7 @@ export function carriedEdit(definition: Definition, write: 'put' | 'update', arg
   const draft = { write, argument, fields, steps: stepsAfter(definition, from) }
   // The author's page has warned of its typing errors.
   const quiet = { ...definition, warn: undefined }
-  function* deciding(current: Fields | undefined): Steps<Fields | undefined> {
+  function* deciding(current: Fields | undefined): Coroutine<Fields | undefined> {
     if (current === undefined) {
       const document = write === 'put' && (yield* awaited(migrated(fields, from, definition)))
       return yield* awaited((document ? replacedOf(quiet, document) : updateOf(quiet, id, {})).decide(current))

@@ -15,7 +15,7 @@ import { textOf } from '../migrations/steps.ts'
 import { changedDocument } from '../revision/changed-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { applied } from '../schema/operators.ts'
-import { probed, type Steps } from '../schema/validation.ts'
+import { type Coroutine, probed } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import type { AuthorsChange } from './authors-change.ts'
 import { mapAt, placesAt } from './step-places.ts'
@@ -26,7 +26,7 @@ export function* carried(
   steps: readonly FieldStep[],
   draft: AuthorsChange,
   current: Fields,
-): Steps<AuthorsChange> {
+): Coroutine<AuthorsChange> {
   let result = draft
   for (const [i, step] of steps.entries())
     result =
@@ -95,7 +95,7 @@ function* derived(
   later: readonly FieldStep[],
   draft: AuthorsChange,
   current: Fields,
-): Steps<AuthorsChange> {
+): Coroutine<AuthorsChange> {
   const { change, names, unparsed, unproven, undecided } = draft
   const { key } = definition
   assertFree(step, withoutUndefined(change))
@@ -128,7 +128,7 @@ function* assertFollows(
   later: readonly FieldStep[],
   current: Fields,
   lacking: string,
-): Steps<void> {
+): Coroutine<void> {
   const { inputs, outputs } = step
   const refuse = (why: string) => refusal(step, lacking, `needs the stored "${lacking}", but ${why}`)
   const replaced = inputs.find(name => outputs.includes(name))
@@ -144,7 +144,7 @@ function* assertFollows(
 }
 
 /** The schema decides which elements an operator means. */
-function* withChange(definition: Definition, current: Fields, change: Fields): Steps<Fields> {
+function* withChange(definition: Definition, current: Fields, change: Fields): Coroutine<Fields> {
   const estimate = applied(definition, current, change)
   const operated = Object.keys(change).filter(name => isOperator(change[name]))
   if (operated.length === 0) return estimate

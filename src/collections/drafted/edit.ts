@@ -18,7 +18,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { withParsedKeys } from '../schema/map-keys.ts'
 import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
-import { awaited, carriedOut, invalidDocument, type Soon, type Steps } from '../schema/validation.ts'
+import { awaited, type Coroutine, carriedOut, invalidDocument, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { deleteOf, type Edit, insertedOf, replacedOf, updateOf } from '../write/edits.ts'
 import { withFillings } from './fillings.ts'
@@ -136,7 +136,7 @@ interface NamedDraft {
 }
 
 /** D17. The result may have fields that this schema lacks, which a host then refuses (K15). */
-function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Steps<Fields> {
+function* withNames(definition: Definition, draft: NamedDraft, current: Fields): Coroutine<Fields> {
   const { write, fields, names, editOf } = draft
   const { isBlind, previewed, left, refused, defaulted: _, filled: __, ...recorded } = names ?? {}
   const doubtOf = doubtBy(previewed, current)

@@ -8,7 +8,7 @@ import { fieldOf, isSame } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { merged, withoutOperators } from '../schema/operators.ts'
-import { awaited, carriedOut, type Soon, type Steps } from '../schema/validation.ts'
+import { awaited, type Coroutine, carriedOut, type Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import type { Edit } from '../write/edits.ts'
 import { newDocument } from '../write/upsert.ts'
@@ -53,7 +53,7 @@ export function eitherOf(
   const encoded = encodeId(id, definition.key)
   let inserting: Soon<Edit> | undefined
   let updating: Soon<Edit> | undefined
-  function* deciding(current: Fields | undefined, stored?: StoredBytes): Steps<Fields | undefined> {
+  function* deciding(current: Fields | undefined, stored?: StoredBytes): Coroutine<Fields | undefined> {
     if (current === undefined) inserting ??= insert()
     else updating ??= update()
     const edit = yield* awaited((current === undefined ? inserting : updating)!)

@@ -14,7 +14,7 @@ import { upgradedOutput } from '../revision/revision.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fallbacksIn, mayFallBack } from '../schema/fallbacks.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
-import { awaited, type Steps, validatedSoon } from '../schema/validation.ts'
+import { awaited, type Coroutine, validatedSoon } from '../schema/validation.ts'
 import { adviceFor, leftoversIn, type Run, reportLeftover, withLeftovers } from './leftovers.ts'
 import { afterSteps } from './run-steps.ts'
 import { type FieldStep, type StepPath, stepsAfter, textOf } from './steps.ts'
@@ -24,7 +24,7 @@ import { finalPathOf, lackIn, targetsOf } from './targets.ts'
  * @param start What `migrate` has made of `fields`, or `fields` itself.
  * @throws VALIDATION, and what the schema throws.
  */
-export function* stepped(definition: Definition, from: number, fields: Fields, start: unknown): Steps<Fields> {
+export function* stepped(definition: Definition, from: number, fields: Fields, start: unknown): Coroutine<Fields> {
   const { steps, strays } = planOf(definition, from)
   const isOfMigrate = start !== fields
   // `migrate` may return an instance of a class.

@@ -16,7 +16,7 @@ import { withParsedKeys } from '../schema/map-keys.ts'
 import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
 import { drawnIn, fallbacksAt, hasFallback, isFallbackAt, parsersAt, withStripped } from '../schema/parts.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
-import { probed, type Steps, validated } from '../schema/validation.ts'
+import { type Coroutine, probed, validated } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { assertRemoved } from './element-ids.ts'
 import { assertRestStays, withForeignValues, withoutFallbacks } from './foreign-values.ts'
@@ -32,7 +32,7 @@ export interface Run {
   /** For the `arrayRemove` at this place. */
   doubtOf?(place: Place): Doubt
   /** Corrects the schema's output for values that an older schema has transformed already. */
-  once?(input: Fields, made: Fields): Steps<Fields>
+  once?(input: Fields, made: Fields): Coroutine<Fields>
 }
 
 /**
@@ -83,7 +83,7 @@ const inputWith = (update: Update, others?: ReadonlyMap<Named, unknown>): Fields
  * @param taken From `takenChange`.
  * @throws VALIDATION
  */
-export function* changedDocument(definition: Definition, stored: Fields, taken: Fields, run: Run): Steps<Fields> {
+export function* changedDocument(definition: Definition, stored: Fields, taken: Fields, run: Run): Coroutine<Fields> {
   const change = withParsedKeys(definition, taken, () => stored)
   const ofMutator: Doubt = (operand, isCurrent) =>
     !isCurrent && isRecord(operand) && run.defaults?.defaults.author?.isOlder(definition.name)
@@ -119,7 +119,7 @@ export function* changedDocument(definition: Definition, stored: Fields, taken: 
 }
 
 /** The removal of a required field makes its object invalid, and a fallback would replace that. */
-function* assertNoFallback(definition: Definition, place: Place, input: Fields, made: Fields): Steps<void> {
+function* assertNoFallback(definition: Definition, place: Place, input: Fields, made: Fields): Coroutine<void> {
   for (let depth = 1; depth < place.length; depth++) {
     const outer = place.slice(0, depth)
     const [given, output] = [valueAt(input, outer), valueAt(made, outer)]
@@ -157,7 +157,7 @@ function holds(found: unknown, output: unknown, input: unknown): boolean {
  * Corrects the values that depend on the schema: those of operators and of removed fields. Returns
  * the schema's output, unless a correction has outdated it.
  */
-function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Fields | undefined> {
+function* settled(update: Update, defaults: DefaultsIn | undefined): Coroutine<Fields | undefined> {
   const { definition, stored, named } = update
   for (const one of named) if (kindOf(one) === 'arrayRemove') one.value = yield* withoutParsed(update, one, defaults)
   const unions = named.filter(one => kindOf(one) === 'arrayUnion')
@@ -230,7 +230,7 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Steps<Field
 }
 
 /** Like `probed`, with the stored values that stay (K23). */
-function* outputFor({ definition, stored }: Update, given: Fields): Steps<Fields | undefined> {
+function* outputFor({ definition, stored }: Update, given: Fields): Coroutine<Fields | undefined> {
   const { made } = yield* probed(definition, given)
   return made && (yield* withForeignValues(definition, { stored, given, made }))
 }
@@ -242,11 +242,11 @@ const isEmpty = (value: unknown): boolean =>
  * A step around a field may drop an empty value. One around a map may also store a value under
  * another key, if it then leaves that key alone. No more may get lost.
  */
-function* assertNothingLost(update: Update, made: Fields, lacking: readonly Named[]): Steps<void> {
+function* assertNothingLost(update: Update, made: Fields, lacking: readonly Named[]): Coroutine<void> {
   const { definition } = update
   const input = inputWith(update)
   const names = [...new Set(lacking.map(({ place }) => place[0]!))]
-  function* differingFor(other: Fields): Steps<string[]> {
+  function* differingFor(other: Fields): Coroutine<string[]> {
     const output = yield* outputFor(update, other)
     return names.filter(name => output === undefined || !isSame(output[name], made[name]))
   }
@@ -262,7 +262,7 @@ function* assertNothingLost(update: Update, made: Fields, lacking: readonly Name
 }
 
 /** An operator mixes inputs with stored outputs, so the schema has to leave its output alone. */
-function* assertStable(update: Update, made: Fields, outputs: ReadonlyMap<Named, unknown>): Steps<void> {
+function* assertStable(update: Update, made: Fields, outputs: ReadonlyMap<Named, unknown>): Coroutine<void> {
   const input = inputWith(update, outputs)
   const again = yield* outputFor(update, input)
   for (const [{ place }, output] of outputs) {
@@ -289,7 +289,7 @@ function distinct(stored: Fields, { place, value }: Named, output: readonly unkn
 }
 
 /** Removes by their parsed form the operands of `arrayRemove` that equal no stored element. */
-function* withoutParsed(update: Update, { place, passed, value }: Named, defaults?: DefaultsIn): Steps<unknown> {
+function* withoutParsed(update: Update, { place, passed, value }: Named, defaults?: DefaultsIn): Coroutine<unknown> {
   const operands = (passed as Operator).operand as unknown[]
   const { definition, stored } = update
   const before = (valueAt(stored, place) ?? []) as unknown[]
@@ -311,7 +311,7 @@ function* withoutParsed(update: Update, { place, passed, value }: Named, default
   const asAuthors = (values: readonly unknown[], outputs: readonly unknown[]) =>
     valueAt(update.withAuthors(documentWith(values, outputs), documentWith(values)), place) as unknown[]
   /** Whether a stored element has all that the caller has passed. */
-  function* mayBeMeant(operand: unknown, output: unknown): Steps<boolean> {
+  function* mayBeMeant(operand: unknown, output: unknown): Coroutine<boolean> {
     if (missed.length * before.length > comparisonsMax) return true
     const made = filledIn(output, operand).reduce((one, [path]) => withValueAt(one, path, undefined), output)
     const [fired] = yield* fallbacksAt(definition, place, 'elements', [operand], update.known)

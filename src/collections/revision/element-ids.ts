@@ -8,7 +8,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { refusal, ValueSet } from '../schema/operators.ts'
 import { drawnIn, type Parser } from '../schema/parts.ts'
-import type { Steps } from '../schema/validation.ts'
+import type { Coroutine } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
 interface Removal {
@@ -27,14 +27,14 @@ function withIdsOf(elements: readonly unknown[], others: readonly unknown[]): un
   return elements.filter(one => idOf(one) !== undefined && ids.has(idOf(one)))
 }
 
-function* generatesId(parse: Parser, elements: readonly unknown[]): Steps<boolean> {
+function* generatesId(parse: Parser, elements: readonly unknown[]): Coroutine<boolean> {
   const inputs = elements.map(one => withValueAt(one, ['id'], undefined))
   const [outputs, second] = [yield* parse(inputs), yield* parse(inputs)]
   return inputs.some((one, i) => drawnIn(one, outputs[i], second[i]).some(([[name]]) => name === 'id'))
 }
 
 /** @throws VALIDATION if the element that an operand stands for is still in the list. */
-export function* assertRemoved(definition: Definition, { place, missed, rest, parsers }: Removal): Steps<void> {
+export function* assertRemoved(definition: Definition, { place, missed, rest, parsers }: Removal): Coroutine<void> {
   const remaining = withIdsOf(rest, missed)
   if (remaining.length === 0) return
   // An operand may be incomplete, and a stored element may not fit this schema.

@@ -14,12 +14,12 @@ import type { Definition } from '../schema/definitions.ts'
 import { type Fallback, fallbacksIn } from '../schema/fallbacks.ts'
 import { placeOf } from '../schema/field-tree.ts'
 import { isPatch, refusal } from '../schema/operators.ts'
-import { probed, type Steps, validated } from '../schema/validation.ts'
+import { type Coroutine, probed, validated } from '../schema/validation.ts'
 import { agree, haveSameId, originsOf, partnersOf } from './list-pairs.ts'
 import type { Sides } from './unknown-fields.ts'
 
 /** Returns the schema's own output, with the unchanged stored values for their fallbacks. */
-export function* withForeignValues(definition: Definition, sides: Omit<Sides<Fields>, 'again'>): Steps<Fields> {
+export function* withForeignValues(definition: Definition, sides: Omit<Sides<Fields>, 'again'>): Coroutine<Fields> {
   const { stored, given, made } = sides
   const fallbacks = yield* fallbacksIn(definition.schema, given)
   if (fallbacks.length === 0) return made
@@ -95,7 +95,12 @@ const advice = "if a newer release has stored it, raise the collection's version
  * The fallback of a whole object or list would also replace the parts that an operator leaves out.
  * @throws VALIDATION
  */
-export function* assertRestStays(definition: Definition, stored: Fields, change: Fields, input: Fields): Steps<void> {
+export function* assertRestStays(
+  definition: Definition,
+  stored: Fields,
+  change: Fields,
+  input: Fields,
+): Coroutine<void> {
   for (const { path, output } of yield* fallbacksIn(definition.schema, input)) {
     const value = valueAt(input, path)
     if (!editsInside(change, path) || isSame(value, valueAt(stored, path)) || isSame(value, output)) continue
@@ -109,7 +114,7 @@ export function* assertRestStays(definition: Definition, stored: Fields, change:
  * Adds what to do, if the schema has refused an update for a value that was stored before.
  * @param given The stored document with the plain values of the update, if those are known.
  */
-export function* explained(definition: Definition, error: unknown, stored: Fields, given = stored): Steps<unknown> {
+export function* explained(definition: Definition, error: unknown, stored: Fields, given = stored): Coroutine<unknown> {
   if (!isHarmonyError(error, 'VALIDATION') || error.issues === undefined) return error
   const textOf = ({ path, message }: Issue): string => JSON.stringify([placeOf(path), message])
   const refused = new Set(error.issues.map(textOf))
@@ -122,7 +127,7 @@ export function* explained(definition: Definition, error: unknown, stored: Field
   return new HarmonyError('VALIDATION', message, { issues: error.issues })
 }
 
-function* issuesOf(definition: Definition, stored: Fields): Steps<readonly Issue[]> {
+function* issuesOf(definition: Definition, stored: Fields): Coroutine<readonly Issue[]> {
   try {
     yield* validated(definition, stored)
     return []

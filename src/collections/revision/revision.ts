@@ -20,7 +20,7 @@ import {
 } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
-import { invalidDocument, listed, probed, type Steps, validated } from '../schema/validation.ts'
+import { type Coroutine, invalidDocument, listed, probed, validated } from '../schema/validation.ts'
 import { withForeignValues } from './foreign-values.ts'
 import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 
@@ -30,7 +30,7 @@ export interface Revision extends Omit<Sides<Fields>, 'again'> {
 }
 
 /** @throws VALIDATION */
-export const revised = (definition: Definition, { isPassed, ...sides }: Revision): Steps<Fields> =>
+export const revised = (definition: Definition, { isPassed, ...sides }: Revision): Coroutine<Fields> =>
   replacing(definition, sides, path => (isPassed(path) ? 'caller' : 'store'))
 
 /**
@@ -39,12 +39,17 @@ export const revised = (definition: Definition, { isPassed, ...sides }: Revision
  * @param stored Has the values of `given` that are outputs of a schema already.
  * @throws VALIDATION
  */
-export function* upgraded(definition: Definition, stored: Fields, given: unknown): Steps<Fields> {
+export function* upgraded(definition: Definition, stored: Fields, given: unknown): Coroutine<Fields> {
   return yield* upgradedOutput(definition, stored, given as Fields, yield* validated(definition, given))
 }
 
 /** Like `upgraded`, for what the schema has made of `given`. */
-export function* upgradedOutput(definition: Definition, stored: Fields, given: Fields, made: Fields): Steps<Fields> {
+export function* upgradedOutput(
+  definition: Definition,
+  stored: Fields,
+  given: Fields,
+  made: Fields,
+): Coroutine<Fields> {
   const sides = { stored, given, made, again: undefined }
   return withoutUndefined(yield* onceTransformed(definition, sides, () => 'migration'))
 }
@@ -56,7 +61,7 @@ export function* upgradedOutput(definition: Definition, stored: Fields, given: F
  * K15  A host refuses a write that sets, changes or removes a field which its schema does not know.
  * @throws VALIDATION
  */
-export function* acceptedOutput(definition: Definition, sent: Fields, before: Fields | undefined): Steps<Fields> {
+export function* acceptedOutput(definition: Definition, sent: Fields, before: Fields | undefined): Coroutine<Fields> {
   const made = yield* validated(definition, sent)
   const document = yield* replacing(definition, { stored: before ?? {}, given: sent, made }, () => 'guest')
   const changed = missingIn(made, sent).filter(path => !isSame(valueAt(sent, path), valueAt(document, path)))
@@ -78,7 +83,7 @@ function* replacing(
   definition: Definition,
   { stored, given, made: output }: Omit<Sides<Fields>, 'again'>,
   sourceOf: (path: Path) => Source,
-): Steps<Fields> {
+): Coroutine<Fields> {
   if (isSame(output, given) && hasAllOf(given, stored)) return withoutUndefined(output)
   const made = yield* withForeignValues(definition, { stored, given, made: output })
   const again = Object.keys(stored).length === 0 ? undefined : (yield* probed(definition, stored)).made
@@ -122,7 +127,7 @@ function* onceTransformed(
   definition: Definition,
   sides: Sides<Fields>,
   sourceOf: (path: Path) => Source,
-): Steps<Fields> {
+): Coroutine<Fields> {
   const transformed = transformedIn(sides, [], [])
   const suspects = transformed.filter(({ given, stored, path }) => sourceOf(path) === 'guest' || isSame(given, stored))
   if (suspects.length === 0) return sides.made
@@ -181,7 +186,7 @@ function* areFromElsewhere(
   definition: Definition,
   sides: Sides<Fields>,
   values: readonly Pick<Transformed, 'path' | 'made'>[],
-): Steps<boolean> {
+): Coroutine<boolean> {
   if (values.length > unreadProbesMax || values.some(({ made }) => isFallback(made))) return false
   const unread = yield* unreadAmong(definition, sides.given, new Set(values.map(({ path }) => path[0]!)))
   for (const { path } of values)
@@ -193,7 +198,11 @@ function* areFromElsewhere(
 const unreadProbesMax = 8
 
 /** Returns the named fields, other than the id, that the schema sets whatever the input has. */
-function* unreadAmong(definition: Definition, given: Fields, names: ReadonlySet<Path[0]>): Steps<ReadonlySet<Path[0]>> {
+function* unreadAmong(
+  definition: Definition,
+  given: Fields,
+  names: ReadonlySet<Path[0]>,
+): Coroutine<ReadonlySet<Path[0]>> {
   const unread = new Set<Path[0]>()
   for (const name of [...names].filter(one => one !== definition.key).slice(0, unreadProbesMax)) {
     if ((yield* probed(definition, { ...given, [name]: Symbol() })).made === undefined) continue
@@ -204,7 +213,7 @@ function* unreadAmong(definition: Definition, given: Fields, names: ReadonlySet<
 }
 
 /** Whether the schema puts out the same value at this path if its input has none there. */
-function* isMadeWithout(definition: Definition, { given, made }: Sides<Fields>, path: Path): Steps<boolean> {
+function* isMadeWithout(definition: Definition, { given, made }: Sides<Fields>, path: Path): Coroutine<boolean> {
   const without = (yield* probed(definition, withValueAt(given, path, undefined))).made
   return without !== undefined && isSame(valueAt(without, path), valueAt(made, path))
 }

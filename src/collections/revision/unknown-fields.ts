@@ -10,7 +10,7 @@ import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, placeOf } from '../schema/field-tree.ts'
-import { probed, type Steps } from '../schema/validation.ts'
+import { type Coroutine, probed } from '../schema/validation.ts'
 import { originsOf, partnersOf } from './list-pairs.ts'
 
 /** The same place in four documents. */
@@ -84,12 +84,12 @@ const objectsMax = 16
 export const madeUpName = 'harmonydbProbe'
 
 /** Returns `made` with the unknown fields of `stored`. */
-export function* withUnknownFields(definition: Definition, whole: Sides<Fields>): Steps<Fields> {
+export function* withUnknownFields(definition: Definition, whole: Sides<Fields>): Coroutine<Fields> {
   /** By path, without the positions in lists. */
   const answers = new Map<string, boolean>()
   const objects = new Map<unknown, unknown>()
 
-  function* isUnknown({ stored, given, again }: Sides, name: string, path: Path): Steps<boolean> {
+  function* isUnknown({ stored, given, again }: Sides, name: string, path: Path): Coroutine<boolean> {
     if (isRecord(again)) return !Object.hasOwn(again, name)
     // The schema has stripped it from the input.
     if (fieldOf(given, name) !== undefined) return true
@@ -103,13 +103,13 @@ export function* withUnknownFields(definition: Definition, whole: Sides<Fields>)
   }
 
   /** Tries a stored object in the new document, which may have another member of a union there. */
-  function* madeOf(stored: unknown, path: Path): Steps<unknown> {
+  function* madeOf(stored: unknown, path: Path): Coroutine<unknown> {
     if (path.length > 0 && !objects.has(stored) && objects.size < objectsMax)
       objects.set(stored, valueAt((yield* probed(definition, withValueAt(whole.given, path, stored))).made, path))
     return objects.get(stored)
   }
 
-  function* restored(sides: Sides, path: Path): Steps<unknown> {
+  function* restored(sides: Sides, path: Path): Coroutine<unknown> {
     const { stored, given, made } = sides
     const parts = typeof stored === 'object' ? partsOf(sides) : undefined
     if (parts === undefined) return made
@@ -129,7 +129,13 @@ export function* withUnknownFields(definition: Definition, whole: Sides<Fields>)
 }
 
 /** The stored document does not fit the schema, so its field is tried in one that does. */
-function* isUnknownIn(definition: Definition, valid: Fields, path: Path, name: string, value: unknown): Steps<boolean> {
+function* isUnknownIn(
+  definition: Definition,
+  valid: Fields,
+  path: Path,
+  name: string,
+  value: unknown,
+): Coroutine<boolean> {
   const { made, messages } = yield* probed(definition, withValueAt(valid, [...path, name], value))
   if (made !== undefined) return !Object.hasOwn(valueAt(made, path) ?? {}, name)
   // A strict schema says the same of every unknown name, whatever its value is.

@@ -21,7 +21,7 @@ import {
 import type { Definition } from './definitions.ts'
 import { digestOf, digestsOf, drawnIds, elementsOf, type Filled, leavesOf, movesOf, pathText } from './drawn-ids.ts'
 import { fieldsOf } from './field-tree.ts'
-import { probed, type Steps, validated } from './validation.ts'
+import { type Coroutine, probed, validated } from './validation.ts'
 
 /** The defaults of one run, for the writes to one space. */
 export interface DefaultsIn {
@@ -44,7 +44,7 @@ export function* validatedWithDefaults(
   definition: Definition,
   given: unknown,
   { defaults, space, ofCall = [] }: DefaultsIn,
-): Steps<Fields> {
+): Coroutine<Fields> {
   const { name: collection, key, version } = definition
   const passed = ofCall.reduce((rest, [path]) => withValueAt(rest, path, undefined), given)
   let digests: Write | undefined
@@ -100,7 +100,7 @@ export function* validatedWithDefaults(
 }
 
 /** New parts of a document, such as the elements of a list, can have random defaults, too. */
-export const validatedChange = (definition: Definition, given: Fields, defaults?: DefaultsIn): Steps<Fields> =>
+export const validatedChange = (definition: Definition, given: Fields, defaults?: DefaultsIn): Coroutine<Fields> =>
   defaults === undefined ? validated(definition, given) : validatedWithDefaults(definition, copyOf(given), defaults)
 
 interface Drawing {
@@ -113,7 +113,7 @@ interface Drawing {
 }
 
 /** Returns the document of a draft with its inherited and derived ids, and those ids. */
-function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): Steps<[Fields, DrawnId[]]> {
+function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): Coroutine<[Fields, DrawnId[]]> {
   const { given, made, drawn, kept, moved } = drawing
   const { key } = definition
   const former = draft.earlier?.ids ?? []
@@ -147,7 +147,7 @@ function* withIds(definition: Definition, draft: DraftWrite, drawing: Drawing): 
 }
 
 /** A new version of the schema may have dropped a field, or changed its type. */
-function* stillValid(definition: Definition, given: unknown, fields: Filled): Steps<Filled> {
+function* stillValid(definition: Definition, given: unknown, fields: Filled): Coroutine<Filled> {
   const { made } = yield* probed(definition, withAll(given, fields))
   if (made !== undefined)
     return fields.flatMap(([path, value]): Filled => {
@@ -161,7 +161,7 @@ function* stillValid(definition: Definition, given: unknown, fields: Filled): St
 }
 
 /** Reuses random defaults for a changed input. What follows from the input is computed anew. */
-function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Steps<Fields> {
+function* withRandomDefaults(definition: Definition, given: unknown, made: Fields, fields: Filled): Coroutine<Fields> {
   if (fields.length === 0) return made
   const other = (yield* probed(definition, given)).made
   // Both runs may fall into one tick of the clock.

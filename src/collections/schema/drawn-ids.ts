@@ -7,7 +7,7 @@ import { paired } from '../../database/transaction/pairing.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, encoded, isRecord, isSame, type Path, valueAt } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
-import { probed, type Steps } from './validation.ts'
+import { type Coroutine, probed } from './validation.ts'
 
 export type Filled = FilledDefaults['fields']
 
@@ -42,7 +42,7 @@ export function leavesOf([path, value]: Filled[0]): DrawnId[] {
 }
 
 /** The ids that the schema would draw anew in another run. The document's id comes first. */
-export function* drawnIds(definition: Definition, given: unknown, fields: Filled): Steps<DrawnId[]> {
+export function* drawnIds(definition: Definition, given: unknown, fields: Filled): Coroutine<DrawnId[]> {
   const leaves = fields.flatMap(leavesOf)
   const key = leaves.find(({ path }) => path[0] === definition.key)
   const candidates = [key ?? [], leaves.filter(one => one !== key && mayBeId(one.value))].flat()

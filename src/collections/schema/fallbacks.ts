@@ -7,7 +7,7 @@ import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, type Path } from '../format/values.ts'
 import { zodDefinition } from './field-types.ts'
-import { awaited, carriedOut, type Steps } from './validation.ts'
+import { awaited, type Coroutine, carriedOut } from './validation.ts'
 
 type Step = Path[number]
 
@@ -26,7 +26,7 @@ type Route =
   | { readonly kind: 'passes'; readonly to: readonly (readonly [schema: unknown, value: unknown])[] }
   | { readonly kind: 'splits'; schemaOf(step: Step): unknown }
 
-type Router = (schema: unknown, value: unknown) => Steps<Route>
+type Router = (schema: unknown, value: unknown) => Coroutine<Route>
 
 const passes = (value: unknown, ...schemas: unknown[]): Route => ({
   kind: 'passes',
@@ -38,7 +38,7 @@ const splits = (parts: unknown, rest: unknown): Route => ({
 })
 
 /** Undefined if the schema refuses the value. */
-function* run(schema: unknown, value: unknown): Steps<{ readonly value: unknown } | undefined> {
+function* run(schema: unknown, value: unknown): Coroutine<{ readonly value: unknown } | undefined> {
   try {
     const result = yield* awaited((schema as StandardSchemaV1)['~standard'].validate(copyOf(value)))
     return result.issues ? undefined : result
@@ -49,12 +49,12 @@ function* run(schema: unknown, value: unknown): Steps<{ readonly value: unknown 
 }
 
 /** A union takes the first variant that accepts the value. */
-function* variantOf(options: readonly unknown[], value: unknown): Steps<Route> {
+function* variantOf(options: readonly unknown[], value: unknown): Coroutine<Route> {
   for (const option of options) if (yield* run(option, value)) return passes(value, option)
   return passes(value)
 }
 
-function* ofZod(schema: unknown, value: unknown): Steps<Route> {
+function* ofZod(schema: unknown, value: unknown): Coroutine<Route> {
   const own = zodDefinition(schema)
   const { name, type, shape, options, innerType, out } = own
   if (name === 'catch' && !(yield* run(innerType, value))) return { kind: 'falls back' }
@@ -92,7 +92,7 @@ interface ValibotStep {
   '~run'(dataset: { value: unknown }, config: object): { value: unknown } | Promise<{ value: unknown }>
 }
 
-function* ofValibot(schema: unknown, value: unknown): Steps<Route> {
+function* ofValibot(schema: unknown, value: unknown): Coroutine<Route> {
   const { type, pipe, entries, items, item, rest, options, wrapped, getter, value: mapped } = schema as Fields
   if ('fallback' in (schema as Fields)) {
     // The wrapper hides its inner schema, but reads the fallback from the object that it runs on.
@@ -122,7 +122,7 @@ const routers: Readonly<Record<string, Router>> = { zod: ofZod, valibot: ofValib
 const vendorOf = (part: unknown): string => (part as Partial<StandardSchemaV1> | undefined)?.['~standard']?.vendor ?? ''
 const routerOf = (part: unknown) => fieldOf(routers, vendorOf(part)) as Router | undefined
 
-function* routeOf(part: unknown, value: unknown): Steps<Route> {
+function* routeOf(part: unknown, value: unknown): Coroutine<Route> {
   try {
     return yield* routerOf(part)!(part, value)
   } catch {
@@ -167,9 +167,9 @@ export function mayFallBack(schema: unknown): boolean {
  * The fallbacks that replace a part of the input. One that fills a missing value does not count.
  * @param within Leaves out those that are neither around this path, nor at it, nor within it.
  */
-export function* fallbacksIn(schema: StandardSchemaV1, input: unknown, within: Path = []): Steps<Fallback[]> {
+export function* fallbacksIn(schema: StandardSchemaV1, input: unknown, within: Path = []): Coroutine<Fallback[]> {
   const found: Fallback[] = []
-  function* visit(part: unknown, value: unknown, path: Path): Steps<void> {
+  function* visit(part: unknown, value: unknown, path: Path): Coroutine<void> {
     if (value === undefined || !mayFallBack(part)) return
     const route = yield* routeOf(part, value)
     if (route.kind === 'falls back') found.push({ path, value, output: (yield* run(part, value))?.value })

@@ -8,13 +8,13 @@ import type { Definition } from './definitions.ts'
 import { type Filled, leavesOf } from './drawn-ids.ts'
 import { type Fallback, fallbacksIn, mayFallBack } from './fallbacks.ts'
 import { fieldsOf } from './field-tree.ts'
-import { awaited, type Steps } from './validation.ts'
+import { awaited, type Coroutine } from './validation.ts'
 import type { Place } from './watched-fields.ts'
 
 /** Returns the output for each value, or `undefined` for one that the schema refuses. */
-export type Parser = (values: readonly unknown[]) => Steps<readonly unknown[]>
+export type Parser = (values: readonly unknown[]) => Coroutine<readonly unknown[]>
 
-function* parsed(schema: StandardSchemaV1, input: unknown): Steps<unknown> {
+function* parsed(schema: StandardSchemaV1, input: unknown): Coroutine<unknown> {
   try {
     const result = yield* awaited(schema['~standard'].validate(copyOf(input)))
     return result.issues === undefined ? result.value : undefined
@@ -41,7 +41,7 @@ export function parsersAt(
       for (const value of values) outputs.push(yield* parsed(schema, value))
       return outputs
     }
-  function* inDocument(values: readonly unknown[]): Steps<readonly unknown[]> {
+  function* inDocument(values: readonly unknown[]): Coroutine<readonly unknown[]> {
     const document = whole()
     const stored = valueAt(document, place)
     // A list may have a minimum or a maximum length.
@@ -64,7 +64,7 @@ export function* fallbacksAt(
   values: readonly unknown[],
   known: Fields,
   whole = () => known,
-): Steps<Fallback[][]> {
+): Coroutine<Fallback[][]> {
   const found = values.map((): Fallback[] => [])
   if (!mayFallBack(definition.schema)) return found
   const schemas = fieldsOf(definition).schemasAt(part === 'value' ? place : [...place, -1], known)
@@ -95,7 +95,7 @@ export const drawnIn = (input: unknown, output: unknown, second: unknown): Fille
   )
 
 /** Whether the output has a value that other inputs would get too, as from `catch` or a clamp. */
-export function* hasFallback(parse: Parser, input: unknown, output: unknown): Steps<boolean> {
+export function* hasFallback(parse: Parser, input: unknown, output: unknown): Coroutine<boolean> {
   for (const { path, value } of leavesOf([[], input])) {
     const made = valueAt(output, path)
     if (value === undefined || made === undefined || isSame(made, value)) continue
@@ -107,7 +107,12 @@ export function* hasFallback(parse: Parser, input: unknown, output: unknown): St
 }
 
 /** Whether the schema of this place also makes that output of a value that cannot be valid. */
-export function* isFallbackAt(definition: Definition, place: Place, input: Fields, output: unknown): Steps<boolean> {
+export function* isFallbackAt(
+  definition: Definition,
+  place: Place,
+  input: Fields,
+  output: unknown,
+): Coroutine<boolean> {
   for (const schema of fieldsOf(definition).schemasAt(place, input)) {
     try {
       const result = yield* awaited(schema['~standard'].validate(Symbol()))

@@ -22,19 +22,19 @@ export interface NamedSchema {
 
 export type Soon<T> = T | Promise<T>
 /** Yields promises, and is resumed with their results. */
-export type Steps<T> = Generator<PromiseLike<unknown>, T, unknown>
+export type Coroutine<T> = Generator<PromiseLike<unknown>, T, unknown>
 
-/** Returns a promise only if a step has to wait. */
-export function carriedOut<T>(steps: Steps<T>, step = steps.next()): Soon<T> {
-  if (step.done) return step.value
-  return Promise.resolve(step.value).then(
-    value => carriedOut(steps, steps.next(value)),
-    error => carriedOut(steps, steps.throw(error)),
+/** Returns a promise only if the coroutine has to wait. */
+export function carriedOut<T>(coroutine: Coroutine<T>, next = coroutine.next()): Soon<T> {
+  if (next.done) return next.value
+  return Promise.resolve(next.value).then(
+    value => carriedOut(coroutine, coroutine.next(value)),
+    error => carriedOut(coroutine, coroutine.throw(error)),
   )
 }
 
-/** Like `await`, for steps. */
-export function* awaited<T>(value: T | PromiseLike<T>): Steps<T> {
+/** Like `await`, in a coroutine. */
+export function* awaited<T>(value: T | PromiseLike<T>): Coroutine<T> {
   return (typeof fieldThen(value) === 'function' ? yield value as PromiseLike<T> : value) as T
 }
 
@@ -55,7 +55,7 @@ type Answer = StandardSchemaV1.Result<unknown>
  * Returns what the schema makes of an input. Fields may have the value `undefined`.
  * @throws VALIDATION, with `issues`, and what the schema throws.
  */
-export function* validated(definition: NamedSchema, given: unknown): Steps<Fields> {
+export function* validated(definition: NamedSchema, given: unknown): Coroutine<Fields> {
   return outputIn(definition, yield* awaited(answerOf(definition, given)))
 }
 
@@ -80,7 +80,7 @@ export interface Probed {
 }
 
 /** Runs the schema to learn how it behaves. Errors are ignored: no caller gave it this input. */
-export function* probed(definition: NamedSchema, input: unknown): Steps<Probed> {
+export function* probed(definition: NamedSchema, input: unknown): Coroutine<Probed> {
   try {
     const result = yield* awaited(answerOf(definition, input))
     if (result.issues === undefined) return { made: isRecord(result.value) ? result.value : undefined, messages: [] }

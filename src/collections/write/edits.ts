@@ -20,10 +20,10 @@ import { merged, takenChange } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
 import {
   awaited,
+  type Coroutine,
   carriedOut,
   invalidDocument,
   type Soon,
-  type Steps,
   validated,
   validatedSoon,
 } from '../schema/validation.ts'
@@ -92,7 +92,7 @@ export function insertedOf(definition: Definition, document: Fields, given = doc
 export const putOf = (definition: Definition, input: unknown, defaults?: DefaultsIn): Soon<Edit> =>
   carriedOut(putting(definition, input, defaults))
 
-function* putting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Steps<Edit> {
+function* putting(definition: Definition, input: unknown, defaults: DefaultsIn | undefined): Coroutine<Edit> {
   assertNoRow(definition, input)
   const copy = copyOf(input)
   // A schema may take an instance of a class.
@@ -124,7 +124,7 @@ function* checked(
   definition: Definition,
   { stored, given, made, isPassed }: Omit<Revision, 'stored'> & { readonly stored: Fields | undefined },
   defaults: DefaultsIn | undefined,
-): Steps<Fields> {
+): Coroutine<Fields> {
   const document =
     stored === undefined ? withoutUndefined(made) : yield* revised(definition, { stored, given, made, isPassed })
   defaults?.defaults.author?.onWrite(definition.name, given, document, stored)
@@ -151,7 +151,7 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
     throw invalid(`update takes an object with the changed fields, or a function, not ${shown(change)}`)
   assertNoRow(definition, change)
   const taken = (typeof change === 'function' ? change : takenChange(definition, change)) as Fields | Compute
-  function* updating(stored: Fields): Steps<Fields> {
+  function* updating(stored: Fields): Coroutine<Fields> {
     let document: Fields
     try {
       document = yield* typeof taken === 'function'
@@ -178,7 +178,7 @@ export function updateOf(definition: Definition, id: unknown, change: unknown, d
   return { id: encoded, kind: 'update', decide, change: typeof taken === 'function' ? undefined : taken }
 }
 
-function* computed(definition: Definition, stored: Fields, change: Compute, defaults?: DefaultsIn): Steps<Fields> {
+function* computed(definition: Definition, stored: Fields, change: Compute, defaults?: DefaultsIn): Coroutine<Fields> {
   const given = (yield* awaited(change(copyOf(stored)))) as Fields
   assertNoRow(definition, given)
   const made = yield* validatedChange(definition, given, defaults)

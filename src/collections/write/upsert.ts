@@ -16,7 +16,15 @@ import type { Definition } from '../schema/definitions.ts'
 import { assertNoPaths } from '../schema/dotted-names.ts'
 import { withoutOperators } from '../schema/operators.ts'
 import { drawnIn } from '../schema/parts.ts'
-import { awaited, carriedOut, invalidDocument, probed, type Soon, type Steps, validated } from '../schema/validation.ts'
+import {
+  awaited,
+  type Coroutine,
+  carriedOut,
+  invalidDocument,
+  probed,
+  type Soon,
+  validated,
+} from '../schema/validation.ts'
 import { type Edit, insertedOf, insertOf, updateOf } from './edits.ts'
 
 /** @throws VALIDATION */
@@ -32,11 +40,11 @@ export function upsertOf(definition: Definition, id: unknown, given: unknown, de
   assertFields(given)
   const update = updateOf(definition, id, given, defaults)
   const change = update.change!
-  function* upserting(): Steps<Edit> {
+  function* upserting(): Coroutine<Edit> {
     const checked = yield* newDocument(definition, id, change, defaults && unrecorded(defaults))
     // Only the branch that runs records its defaults, so the other one inherits them in a rerun.
     let made: Soon<Fields> | undefined = defaults === undefined ? checked : undefined
-    function* inserting(): Steps<Fields | undefined> {
+    function* inserting(): Coroutine<Fields | undefined> {
       made ??= carriedOut(newDocument(definition, id, change, defaults))
       const insert = insertedOf(definition, yield* awaited(made), { ...change, [definition.key]: id }, defaults)
       return yield* awaited(insert.decide(undefined))
@@ -70,7 +78,7 @@ export function* newDocument(
   id: unknown,
   change: Fields,
   defaults?: DefaultsIn,
-): Steps<Fields> {
+): Coroutine<Fields> {
   const { name, key } = definition
   const refuseId = (message: string): never => {
     throw invalidDocument(name, [{ message, path: [key] }])
@@ -87,7 +95,7 @@ export function* newDocument(
   return first
 }
 
-function* parsed(definition: Definition, plain: Fields, defaults: DefaultsIn | undefined): Steps<Fields> {
+function* parsed(definition: Definition, plain: Fields, defaults: DefaultsIn | undefined): Coroutine<Fields> {
   return (yield* awaited(insertOf(definition, plain, defaults))).likely!
 }
 
@@ -99,7 +107,7 @@ function* updated(definition: Definition, start: Fields, change: Fields, default
  * The values on which the operators work. The other defaults are left to their update: as one
  * write, it can pass the ids of new elements on to a rerun that finds the document (D22).
  */
-function* startOf(definition: Definition, plain: Fields, change: Fields, defaults?: DefaultsIn): Steps<Fields> {
+function* startOf(definition: Definition, plain: Fields, change: Fields, defaults?: DefaultsIn): Coroutine<Fields> {
   let made = yield* validated(definition, plain)
   const drawn = defaults === undefined ? [] : drawnIn(plain, made, (yield* probed(definition, plain)).made)
   if (drawn.some(([[name]]) => isOperator(change[name!]))) made = yield* validatedChange(definition, plain, defaults)
@@ -109,7 +117,7 @@ function* startOf(definition: Definition, plain: Fields, change: Fields, default
   return Object.fromEntries(named)
 }
 
-function* explained<T>(steps: Steps<T>): Steps<T> {
+function* explained<T>(steps: Coroutine<T>): Coroutine<T> {
   try {
     return yield* steps
   } catch (error) {

@@ -17,7 +17,7 @@ import { encodeDocument, schemaVersionOf, storedFields } from '../../collections
 import { fieldOf } from '../../collections/format/values.ts'
 import { acceptedOutput } from '../../collections/revision/revision.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
-import { carriedOut, type Soon, type Steps } from '../../collections/schema/validation.ts'
+import { type Coroutine, carriedOut, type Soon } from '../../collections/schema/validation.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
@@ -311,7 +311,7 @@ export class DocumentWrites {
     return outcome
   }
 
-  private *validation({ row, definition }: DocumentOp, before: Fields | undefined): Steps<Outcome> {
+  private *validation({ row, definition }: DocumentOp, before: Fields | undefined): Coroutine<Outcome> {
     const { name, key } = definition
     const sent = row.type === 'put' ? fieldsOf(row.value, definition) : undefined
     if (sent === undefined) return refusal('INVALID_VALUE', `the host cannot decode this document of "${name}"`)
