@@ -4,12 +4,13 @@ import type { CollectionDefinitions, Collections } from '../api/collection-types
 import type { DatabaseEvent } from '../api/types.ts'
 import { invalid } from '../core-ports/options.ts'
 import type { CollectionLayer } from '../database/collection-layer.ts'
+import { encodeDraft } from '../database/draft-format/encode.ts'
 import { sliced } from '../database/pacing.ts'
 import { DocumentCollection } from './collection.ts'
-import { draftedArgument } from './drafted/argument.ts'
 import { AuthorFields } from './drafted/author-fields.ts'
 import { draftDocuments } from './drafted/documents.ts'
 import { preloadMigrations } from './drafted/loaded.ts'
+import { newDraft } from './drafted/new-draft.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
@@ -77,7 +78,7 @@ export function layerOf<C extends CollectionDefinitions>(
     declared,
     layoutOf: catalog => rowLayoutOf(catalog, declared),
     draftedArgument: (collection, write, given, pending) =>
-      draftedArgument(declared.find(({ name }) => name === collection)!, write, given, recent, pending),
+      encodeDraft(newDraft(declared.find(({ name }) => name === collection)!, write, given, recent, pending)),
     fields: () => (fields ??= encodeFields(declared)),
     authorCheck: ofAuthor => AuthorFields.of(declared, ofAuthor, ofAuthor === undefined ? 'unsigned draft' : 'draft'),
     assertKeepMutators: mutators => assertKeepMutators(declared, mutators),
@@ -85,9 +86,9 @@ export function layerOf<C extends CollectionDefinitions>(
     draftDocuments: draftDocuments(recent),
     draftTargets(previews) {
       recent.start(previews)
-      return (collection, ...draft) => {
+      return (collection, draft) => {
         const definition = declared.find(({ name }) => name === collection)
-        return definition && targetOf(definition, recent, ...draft)
+        return definition && targetOf(definition, recent, draft)
       }
     },
     async load(hasDrafts = false) {

@@ -14,7 +14,7 @@ import { untilShown, writeVisibly } from '../database/live-query-registry.ts'
 import { type InnerCall, innerCall } from '../database/transaction/inner-writes.ts'
 import type { RangeCheck } from '../raft-group/state-machine/command.ts'
 import { hasFound } from '../raft-group/versioned.ts'
-import { queryIntentOf, stepOf } from './drafted/intended.ts'
+import { intendedEdit, queryIntentOf } from './drafted/intended.ts'
 import { documentNames } from './drafted/recent-documents.ts'
 import { collectionIn, emptyCatalog } from './format/catalog.ts'
 import { CatalogMemory, type KnownCatalog, outdatedIn } from './format/known-catalog.ts'
@@ -272,7 +272,7 @@ export class CollectionSpace {
       catalogs,
       peek: key => core.peek(key),
       // A transaction has to learn which rows its inner writes have changed.
-      host: host === undefined || inner.some(Boolean) ? undefined : { stepOf, intend },
+      host: host === undefined || inner.some(Boolean) ? undefined : { intendedEdit, intend },
       looksFirst: false,
       isGuest: this.isGuest,
       reserved: this.reserved,

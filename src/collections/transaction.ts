@@ -15,7 +15,8 @@ import { timestamp } from '../base/ids.ts'
 import { KeyMap } from '../base/key-map.ts'
 import { keysOf } from '../core-ports/entries.ts'
 import { invalid, readDefaults } from '../core-ports/options.ts'
-import type { DraftedWrite, TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
+import type { TransactionAccess, TransactionDocuments } from '../database/collection-layer.ts'
+import type { DecodedDraft } from '../database/draft-format/types.ts'
 import { Handle } from '../database/handle.ts'
 import { EntriesReader, type ReadSource } from '../database/reader.ts'
 import type { Lookup } from '../database/transaction/defaults.ts'
@@ -223,17 +224,16 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   }
 
   /** As `DraftedWriter.expectDraft`. @throws INVALID_KEY */
-  expectDraft(argument: unknown): void {
+  expectDraft(draft: DecodedDraft): void {
     const { definition } = this
-    const { id, document } = argument as { readonly id?: unknown; readonly document?: Fields }
     // Only the keys of the edit are used, so no schema has to run.
-    const edit = document === undefined ? deleteOf(definition, id) : storeOf(definition, document)
+    const edit = 'document' in draft ? storeOf(definition, draft.document) : deleteOf(definition, draft.id)
     this.part.ahead.expected.push({ definition, edit })
   }
 
   /** Runs a draft of `db.draft`. @throws As the call that it stands for. */
-  drafted(write: DraftedWrite, argument: unknown): Promise<unknown> {
-    return this.write(() => draftedEdit(this.definition, write, argument, this.part.access.defaults))
+  drafted(draft: DecodedDraft): Promise<unknown> {
+    return this.write(() => draftedEdit(this.definition, draft, this.part.access.defaults))
   }
 
   /** @throws ABSENT, VALIDATION, UNIQUE, what the function throws, and as `Transaction.put`. */

@@ -11,6 +11,7 @@ import type { PackedEntries } from '../core-ports/entries.ts'
 import type { Data } from '../core-ports/ports.ts'
 import type { Addition } from '../raft-group/additions/addition.ts'
 import type { WriteCheck } from '../raft-group/state-machine/command.ts'
+import type { DecodedDraft, DraftCall, Fields, StoredArgument } from './draft-format/types.ts'
 import type { LiveCall, LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 import type { RequireLevel } from './require-level.ts'
@@ -27,30 +28,9 @@ export interface DeclaredCollection {
   readonly version: number
 }
 
-/** The mutators behind `db.draft`. */
-export type DraftedWrite = 'insert' | 'put' | 'update' | 'delete'
+export type { Fields }
 
-/** The calls of `db.draft`. An upsert is stored as an update with `orInsert` (D37). */
-export type DraftCall = DraftedWrite | 'upsert'
-
-/** What such a call stores (`collections/drafted/argument.ts`). */
-export interface DraftedArgument {
-  readonly version: number
-  readonly document?: object
-  readonly id?: unknown
-  readonly change?: object
-  readonly orInsert?: object
-  readonly names?: object
-  readonly input?: object
-  readonly parsing?: object
-  readonly creators?: readonly string[]
-  /** The stored name of a `Prediction` (D30). */
-  readonly claim?: object
-}
-
-export type Fields = Readonly<Record<string, unknown>>
-
-/** The document that such a call writes. All fields here are of the draft's schema version. */
+/** The document that a call of `db.draft` writes. All fields here are of the draft's schema version. */
 export interface DraftTarget {
   /** Equal for the drafts of one document and version. */
   readonly document: string
@@ -70,7 +50,7 @@ export interface DraftTarget {
 }
 
 /** Returns undefined for a draft that this code cannot run. */
-export type DraftTargets = (collection: string, write: DraftCall, argument: unknown) => DraftTarget | undefined
+export type DraftTargets = (collection: string, draft: DecodedDraft) => DraftTarget | undefined
 
 export interface DocumentRef {
   readonly collection: string
@@ -113,8 +93,8 @@ export interface DraftDocuments {
 /** The methods for drafts that each collection of a transaction has. */
 export interface DraftedWriter {
   /** Announces a later call of `drafted`, in a transaction that reads one state. */
-  expectDraft(argument: unknown): void
-  drafted(write: DraftedWrite, argument: unknown): Promise<unknown>
+  expectDraft(draft: DecodedDraft): void
+  drafted(draft: DecodedDraft): Promise<unknown>
 }
 
 /** The place of a write among the drafts that may touch its collection. */
@@ -168,7 +148,7 @@ export interface CollectionLayer<C> {
     write: DraftCall,
     given: readonly unknown[],
     pending?: PendingChanges,
-  ): DraftedArgument
+  ): StoredArgument
   /** Encodes which fields the schemas declare, for a host or another tab. */
   readonly fields: () => Uint8Array
   /** @param ofAuthor The `fields` of the page that made the draft. Undefined before release 0.6. */

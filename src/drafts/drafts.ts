@@ -8,8 +8,8 @@ import { outsideScope } from '../base/async-context.ts'
 import type { HarmonyError } from '../base/errors.ts'
 import { invalid, shown } from '../core-ports/options.ts'
 import { outsideCore } from '../database/callbacks.ts'
-import type { DraftedArgument, Fields, PendingChanges } from '../database/collection-layer.ts'
-import { unpackOperators } from '../database/drafted-operators.ts'
+import type { PendingChanges } from '../database/collection-layer.ts'
+import { writtenFields } from '../database/draft-format/types.ts'
 import { Handle } from '../database/handle.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import type { Cancel } from '../platform.ts'
@@ -52,15 +52,12 @@ export class Drafts extends Handle implements Live<readonly Draft[]> {
       const calls = driver.state.listed.all.filter(
         ({ state, isOfApp, target }) => state !== 'refused' && (isOfApp || target?.name === document),
       )
-      const builtIn = calls
-        .filter(call => !call.isOfApp)
-        .map(call => unpackOperators(call.argument() as DraftedArgument))
-      return calls.length === 0 ? undefined : (builtIn.flatMap(one => one.change ?? one.document ?? []) as Fields[])
+      return calls.length === 0 ? undefined : calls.flatMap(({ decoded }) => (decoded ? [writtenFields(decoded)] : []))
     }
     this.draft = draftCollections(
       collections?.declared.map(({ name }) => name) ?? [],
       (...given) => collections!.draftedArgument(...given, pending),
-      (mutator, argument) => driver.make(mutator, driver.creators.withLikely(mutator, argument)),
+      (mutator, argument, decoded) => driver.makeBuiltIn(mutator, argument, decoded),
     )
     if (options.former !== undefined) options.former.onChange = () => this.tell()
     this.arrival = this.ready

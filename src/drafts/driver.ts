@@ -14,6 +14,7 @@ import { endsWithin } from '../core-ports/pause.ts'
 import type { Backend } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { SpaceAccess } from '../database/collection-layer.ts'
+import type { DecodedDraft, StoredArgument } from '../database/draft-format/types.ts'
 import type { LayersAbove } from '../database/layers-above.ts'
 import { untilShown } from '../database/live-query-registry.ts'
 import type { AuthorCheck } from '../database/transaction/defaults.ts'
@@ -37,7 +38,7 @@ import {
 } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
 import { overwrites } from './life/overwrite.ts'
-import { type Decision, type Effect, type Input, type Refusal, State, type Trace } from './life/state.ts'
+import { type Decision, type Effect, type Input, type Refusal, State, type Target, type Trace } from './life/state.ts'
 import { encodeAuthor } from './outbox/author.ts'
 import { NewSerials } from './outbox/new-serials.ts'
 import { hiddenName, type NewDraft, type OpeningLock, type Outbox, type StoredDraft } from './outbox/outbox.ts'
@@ -144,8 +145,8 @@ export class DraftDriver implements SentDrafts {
       isSendable: call => (elsewhere === undefined ? call.codeIn(mutators) !== undefined : call.mutator !== hiddenName),
       outdatedBy: ({ mutator, author }) =>
         mutator === hiddenName ? undefined : collections?.refusalOfMutator(mutator, author?.fields),
-      targetIn: (mutator, argument) => documents.targetIn(mutator, argument),
-      editOf: call => call.target && editOf!(call.target.collection, call.target.write, call.argument()),
+      targetIn: (mutator, decoded) => documents.targetIn(mutator, decoded),
+      editOf: ({ target, decoded }) => target && decoded && editOf!(target.collection, decoded),
       idsShownBy: call => this.ids.of(call),
     }
     const previewed = collections && {
@@ -263,14 +264,20 @@ export class DraftDriver implements SentDrafts {
     return this.screen
   }
 
+  /** A draft of `db.draft`. @throws As `make`. */
+  makeBuiltIn(mutator: string, argument: StoredArgument, decoded: DecodedDraft): Draft {
+    const target = this.callHost.targetIn!(mutator, decoded)
+    return this.make(mutator, this.creators.withLikely(target, argument), target)
+  }
+
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
-  make(mutator: string, argument: unknown): Draft {
+  make(mutator: string, argument: unknown, target?: Target): Draft {
     if (this.state.database !== 'open') throw databaseClosed()
     const { core, random, elsewhere, collections, room, isOutboxShared } = this.options
     elsewhere?.assertOwner()
     const args = encodeArgument(argument)
     const madeFor = room === undefined || isOutboxShared ? this.sender.currentRoom : undefined
-    const sight = this.sights.of(this.callHost.targetIn!(mutator, argument), this.screen?.displayedState)
+    const sight = this.sights.of(target, this.screen?.displayedState)
     const id = draftId(hexEncode(randomBytes(random, idBytes)), sight, madeFor)
     const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()

@@ -1,117 +1,121 @@
 /**
  * What an update or put of an older version does to the stored document, in its author's names.
- * The notes in `names` depend on that document: on its variants, and on the objects that it has.
- * They are settled here, so the steps have only a plain change to carry.
+ * The author's schema is gone, and the draft's notes stand in for it. What they mean depends on the
+ * stored document. That is settled here, so the steps have only a plain change to carry.
+ *
+ * An example. Version 1 has `title`, and an optional `look: { color, size }`, whose `size` is 12 by
+ * default. Version 2 is `renameField('title', 'name')`. A page of version 1 was offline:
+ *
+ *   its change             { title: 'Rye', look: patch({ color: 'red' }), typo: 1 }
+ *   the stored document    { id: 7, name: 'Oat' }
+ *
+ *   1 `inAuthorsNames`     the document was { id: 7, title: 'Oat' }
+ *   2 `parsedChange`       the schema strips `typo`
+ *   3 `declaredChange`     nothing else is undeclared. A put would remove each field that it lacks
+ *   4 `completedChange`    the document has no `look`, so the patch gets `size: 12`
+ *
+ *   the result             { title: 'Rye', look: patch({ color: 'red', size: 12 }) }
+ *   after `carry.ts`       { name: 'Rye', look: patch({ color: 'red', size: 12 }) }
  */
 import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
-import { isArray } from '../../core-ports/options.ts'
+import {
+  type ChangingDraft,
+  type SchemaNames,
+  type UpdateDraft,
+  writtenFields,
+} from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
-import { fieldOf, isRecord, isSame, valueAt, withoutUndefined } from '../format/values.ts'
+import { fieldOf, isRecord, isSame, valueAt } from '../format/values.ts'
 import { picked, walked } from '../migrations/run-steps.ts'
 import type { FieldStep } from '../migrations/steps.ts'
-import type { DeclaredNames, NamesAt } from '../revision/declared-names.ts'
+import type { NamesAt } from '../revision/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
+import { fieldsOf } from '../schema/field-tree.ts'
 import { isPatch, mapChange, merged, refusal } from '../schema/operators.ts'
 import type { Place } from '../schema/watched-fields.ts'
-import { withFillings } from './fillings.ts'
-import { type Left, namesFor, type Variant } from './names.ts'
-import { fieldsWithValues, type Parsing, parsedBy } from './parsing.ts'
-import { doubtBy } from './previewed.ts'
-import { assertNotRefused } from './refusals.ts'
+import { namesFor, variantsFor } from './names.ts'
+import { withObjectDefaults } from './object-defaults.ts'
+import { fieldsWithValues, withSchemaEffects } from './schema-effects.ts'
 import { filterFields, mapAt } from './step-places.ts'
+import { doubtBy } from './uncommitted-elements.ts'
+import { assertVariantAccepts } from './variant-issues.ts'
 
-export interface AuthorsChange {
+interface ParsedChange {
   /** `undefined` removes a field. */
   readonly change: Fields
-  /** The names that the author declares, by the JSON text of their place. */
-  readonly names: ReadonlyMap<string, readonly unknown[]>
-  /** The fields that may have the input of the author's schema. No function may get them. */
+  /** The fields that may have the input of the author's schema. No step's function may get them. */
   readonly unparsed: ReadonlySet<string>
   /**
-   * The fields that only a base shows to be output. `made` is also absent if the author's schema
-   * has refused the draft on that base. So the present schema parses them, unless a function has.
+   * The fields that seem to be output only because the base notes no other. But it also notes none
+   * if the author's schema has refused the draft there. So the present schema parses them, unless
+   * the function of a step has replaced them.
    */
   readonly unproven: ReadonlySet<string>
-  /** The fields that the write may or may not change, depending on the stored variant. */
-  readonly undecided: ReadonlySet<string>
-  /** The operands of `arrayRemove` that only a preview has shown (`previewed.ts`), as a change. */
-  readonly previewed: Fields
 }
 
-export interface OldDraft {
-  readonly write: 'put' | 'update'
-  /** Unpacked. A guest may send anything. */
-  readonly argument: Fields
-  /** Its document, or its change. */
-  readonly fields: Fields
+export interface AuthorsChange extends ParsedChange {
+  /** The names that the author declares, by the JSON text of their place. */
+  readonly names: ReadonlyMap<string, readonly unknown[]>
+  /** The fields that the write may or may not change, depending on the stored variant. */
+  readonly variantDependent: ReadonlySet<string>
+  /** The operands of `arrayRemove` that only a preview has shown, as a change. */
+  readonly uncommitted: Fields
+}
+
+/** What the stages after the second know. */
+interface Context {
+  readonly definition: Definition
+  readonly draft: ChangingDraft
   readonly steps: readonly FieldStep[]
+  /** The stored document in the present names, and in those of the author. */
+  readonly current: Fields
+  readonly former: Fields
+  /** The names that the author declares for it. */
+  readonly author: NamesAt
+  /** Those of its top level. Undefined if they are not known, which shows in a missing id. */
+  readonly declared: readonly unknown[] | undefined
 }
 
 /** @throws VALIDATION if the author's schema refuses the write on this document. */
-export function authorsChange(definition: Definition, draft: OldDraft, current: Fields): AuthorsChange {
-  const { write, argument, fields, steps } = draft
-  const notes: DeclaredNames = isRecord(argument['names']) ? argument['names'] : {}
-  const left = listIn<Left>(notes['left'])
-  const stored = { ...steps.reduceRight(undone, current), ...keptTags(left, draft, current) }
-  const tagged = merged(stored, fields)
-  assertNotRefused(definition, notes['refused'], tagged)
-  const { change: parsed, ...doubts } = asStored(draft, notes)
-  const author = namesFor(withNamesOfBase(definition, notes, doubts.unproven), tagged)
+export function authorsChange(
+  definition: Definition,
+  draft: ChangingDraft,
+  steps: readonly FieldStep[],
+  current: Fields,
+): AuthorsChange {
+  const former = inAuthorsNames(draft, steps, current)
+  const written = merged(former, writtenFields(draft))
+  assertVariantAccepts(definition, draft.notes, written)
+  const parsed = parsedChange(draft)
+  const author = namesFor(namesOfAuthor(definition, draft, parsed), written)
   const declared = author([])?.has(definition.key) ? [...author([])!] : undefined
-  // A put gives the fields of other variants too, unless a newer release has stored one.
-  const lacking = left.flatMap(([place, , names]) =>
-    place.length > 0 ? [] : names.filter(one => (fieldOf(stored, one) ?? null) === null),
-  )
-  const entries =
-    write === 'put' ? entriesOf(definition, steps, current).filter(name => Object.hasOwn(stored, name)) : []
-  const given =
-    write === 'put'
-      ? { ...removalsOf([...(declared ?? Object.keys(stored)), ...lacking, ...entries]), ...parsed }
-      : withoutUndeclared(definition, parsed, place => declared && author(place), 'variants' in notes)
-  const isWanted = (place: Place, name: string): boolean => place.length === 0 || author(place)?.has(name) !== false
-  const change = withLeft(left, stored, withFillings(notes['filled'], stored, given, isWanted))
-  const places = Object.keys(notes).filter(text => text.startsWith('['))
-  const names = new Map(places.map(text => [text, [...(author(JSON.parse(text)) ?? [])]]))
-  if (declared !== undefined)
-    names.set('[]', [...declared, ...Object.keys(change).filter(name => !Object.hasOwn(parsed, name))])
-  const doubtOf = doubtBy(notes['previewed'], stored)
-  const previewed = mapChange(change, (value, place) => {
-    if (!isOperator(value) || value.kind !== 'arrayRemove') return undefined
-    const doubt = doubtOf(place)
-    return (value.operand as unknown[]).filter(one => doubt(one) !== undefined)
-  })
+  const context = { definition, draft, steps, current, former, author, declared }
+  const change = completedChange(context, declaredChange(context, parsed.change))
+  const added = Object.keys(change).filter(name => !Object.hasOwn(parsed.change, name))
   return {
+    ...parsed,
     change,
-    names,
-    ...doubts,
-    undecided: new Set([...ofSomeVariants(notes, stored, change), ...unfilled(argument, stored, change)]),
-    previewed,
+    names: namesByPlace(context, added),
+    variantDependent: new Set([...ofSomeVariants(context, change), ...lackingDefaults(context, change)]),
+    uncommitted: uncommittedIn(context, change),
   }
 }
 
-const listIn = <T>(note: unknown): readonly T[] => (isArray(note) ? (note as T[]) : [])
-
-const removalsOf = (names: readonly unknown[]): Fields => Object.fromEntries(names.map(name => [name, undefined]))
-
-/** The former names of the fields that a loose schema takes undeclared. Each put replaces those. */
-function entriesOf(definition: Definition, steps: readonly FieldStep[], current: Fields): string[] {
-  const tree = fieldsOf(definition)
-  const variants = tree.fitting(tree.root, current)
-  if (variants.length === 0 || variants.some(({ others }) => others !== 'takes')) return []
-  const isEntry = (name: string): boolean => variants.every(({ fields = {} }) => !Object.hasOwn(fields, name))
-  const renames = steps.filter(({ kind }) => kind === 'renameField')
-  return Object.keys(renames.reduceRight(undone, picked(current, Object.keys(current).filter(isEntry))))
+/** Stage 1. Only the names and tags of the result are used, and which objects it has. */
+function inAuthorsNames(draft: ChangingDraft, steps: readonly FieldStep[], current: Fields): Fields {
+  const former = steps.reduceRight(undone, current)
+  const tag = writtenTag(draft)
+  if (tag === undefined) return former
+  // A conversion hides the stored tag. But converting the written one shows whether they are equal.
+  const given = { [tag]: fieldOf(writtenFields(draft), tag) }
+  const carried = steps.reduce<unknown>((one, step) => (step.kind === 'deriveFields' ? one : walked(step, one)), given)
+  const [[name, value] = []] = Object.entries(carried as Fields)
+  return name !== undefined && isSame(value, fieldOf(current, name)) ? { ...former, ...given } : former
 }
 
-/**
- * Release 0.5 has recorded only the names of the variant that its page had seen. Its schema has
- * also kept the fields that the base shows to be output.
- */
-function withNamesOfBase(definition: Definition, notes: DeclaredNames, kept: ReadonlySet<string>): DeclaredNames {
-  const isOfOneVariant = fieldsOf(definition).root.length > 1 && !('variants' in notes || 'left' in notes)
-  return isOfOneVariant && isArray(notes['[]']) ? { ...notes, '[]': [...new Set([...notes['[]'], ...kept])] } : notes
-}
+/** The field by which the write chooses a variant of the whole document. */
+const writtenTag = ({ notes }: ChangingDraft): string | undefined =>
+  notes.otherVariantFields.find(([place]) => place.length === 0)?.[1]
 
 /** The document in the names before a step. `null` stands for a value that the step has hidden. */
 function undone(document: Fields, step: FieldStep): Fields {
@@ -130,46 +134,73 @@ function undone(document: Fields, step: FieldStep): Fields {
   })
 }
 
-/** The document's tag if the write repeats it. A conversion hides that, but can be compared. */
-function keptTags(left: readonly Left[], { fields, steps }: OldDraft, current: Fields): Fields {
-  const [, tag] = left.find(([place]) => place.length === 0) ?? []
-  if (tag === undefined) return {}
-  const given = { [tag]: fieldOf(fields, tag) }
-  const carried = steps.reduce<unknown>((one, step) => (step.kind === 'deriveFields' ? one : walked(step, one)), given)
-  const [[name, value] = []] = Object.entries(carried as Fields)
-  return name !== undefined && isSame(value, fieldOf(current, name)) ? given : {}
+/** Stage 2. The values as the author's schema stores them. */
+function parsedChange(draft: ChangingDraft): ParsedChange {
+  const certain = (change: Fields): ParsedChange => ({ change, unparsed: new Set(), unproven: new Set() })
+  if (draft.kind === 'put') return certain(draft.document)
+  const { schemaEffects } = draft.notes
+  return schemaEffects === undefined ? parsedByBase(draft) : certain(withSchemaEffects(schemaEffects, draft.change))
 }
 
-/** The change as the author's schema stores it, and the fields for which that is not known. */
-function asStored({ write, argument, fields }: OldDraft, notes: DeclaredNames) {
-  const { parsing, base, made, orInsert } = argument
+/** The author has run its schema on the base, and has noted the outputs that differ. */
+function parsedByBase({ change: fields, notes, base: { document, outputs = {} } = {} }: UpdateDraft): ParsedChange {
+  // That run says nothing about a field that the variant of the base has stripped.
+  const ofBase = document && notes.names.variants && namesFor(notes.names, merged(document, fields))([])
   const [unparsed, unproven] = [new Set<string>(), new Set<string>()]
-  if (write === 'put') return { change: fields, unparsed, unproven }
-  if (parsing !== undefined) return { change: parsedBy(parsing, fields), unparsed, unproven }
-  // `made` says nothing about a field that the variant of the base has stripped.
-  const ofBase = isRecord(base) && 'variants' in notes ? namesFor(notes, merged(base, fields))([]) : undefined
-  const hasBase = (name: unknown): boolean => isRecord(base) && ofBase?.has(name) !== false
-  const outputs = {
-    ...(isRecord(orInsert) && withoutUndefined(orInsert)),
-    ...(isRecord(made) && filterFields(made, ([name]) => hasBase(name), 1)),
-  }
   const change = new Map(Object.entries(fields))
-  for (const name of listIn<string>(notes['defaulted'])) change.delete(name)
+  for (const name of notes.fieldsWithDefault) change.delete(name)
   for (const name of fieldsWithValues(fields).filter(one => change.has(one))) {
-    // The base shows that the author has looked for `made`, and has found no difference.
-    if (isOperator(fields[name]) || !Object.hasOwn(outputs, name)) (hasBase(name) ? unproven : unparsed).add(name)
+    if (document === undefined || ofBase?.has(name) === false) unparsed.add(name)
+    else if (isOperator(fields[name]) || !Object.hasOwn(outputs, name)) unproven.add(name)
     else if (fields[name] === undefined && outputs[name] !== undefined) change.delete(name)
     else change.set(name, outputs[name])
   }
   return { change: Object.fromEntries(change), unparsed, unproven }
 }
 
+/** If the names may be of another variant, the fields that the base has kept are declared, too. */
+function namesOfAuthor(definition: Definition, draft: ChangingDraft, { unproven }: ParsedChange): SchemaNames {
+  const { names } = draft.notes
+  if (!draft.mayLackVariants || fieldsOf(definition).root.length <= 1 || names['[]'] === undefined) return names
+  return { ...names, '[]': [...new Set([...names['[]'], ...unproven])] }
+}
+
+/** Stage 3. A put names all fields that its author declares, and an update names no others. */
+const declaredChange = (context: Context, change: Fields): Fields =>
+  context.draft.kind === 'put'
+    ? { ...removalsOf(replacedByPut(context)), ...change }
+    : withoutUndeclared(context, change)
+
+const removalsOf = (names: readonly unknown[]): Fields => Object.fromEntries(names.map(name => [name, undefined]))
+
+function replacedByPut({ definition, draft, steps, current, former, declared }: Context): unknown[] {
+  // It gives the fields of other variants too, unless a newer release has stored one.
+  const ofOtherVariants = draft.notes.otherVariantFields.flatMap(([place, , names]) =>
+    place.length > 0 ? [] : names.filter(name => !hasValue(former, name)),
+  )
+  const entries = entriesOf(definition, steps, current).filter(name => Object.hasOwn(former, name))
+  return [...(declared ?? Object.keys(former)), ...ofOtherVariants, ...entries]
+}
+
+const hasValue = (document: Fields, name: string): boolean => (fieldOf(document, name) ?? null) !== null
+
+/** The former names of the fields that a loose schema takes undeclared. Each put replaces those. */
+function entriesOf(definition: Definition, steps: readonly FieldStep[], current: Fields): string[] {
+  const tree = fieldsOf(definition)
+  const variants = tree.fitting(tree.root, current)
+  if (variants.length === 0 || variants.some(({ others }) => others !== 'takes')) return []
+  const isEntry = (name: string): boolean => variants.every(({ fields = {} }) => !Object.hasOwn(fields, name))
+  const renames = steps.filter(({ kind }) => kind === 'renameField')
+  return Object.keys(renames.reduceRight(undone, picked(current, Object.keys(current).filter(isEntry))))
+}
+
 /**
  * The author's run strips a field that its schema lacks, or lacks in the stored variant. A step
  * would give that field a meaning. @throws VALIDATION where that run refuses such a field.
  */
-function withoutUndeclared(definition: Definition, change: Fields, author: NamesAt, hasVariants: boolean): Fields {
-  if (fieldsOf(definition).passesUndeclared && !hasVariants) return change
+function withoutUndeclared({ definition, draft, author, declared }: Context, change: Fields): Fields {
+  if (declared === undefined) return change
+  if (fieldsOf(definition).passesUndeclared && draft.notes.names.variants === undefined) return change
   const isDeclared = (place: Place): boolean => author(place.slice(0, -1))?.has(place.at(-1)) !== false
   mapChange(change, (value, place) => {
     const isRefused = value !== undefined && (place.length > 1 || isOperator(value))
@@ -179,38 +210,52 @@ function withoutUndeclared(definition: Definition, change: Fields, author: Names
   return filterFields(change, place => isDeclared(place as Place), 1)
 }
 
-/** A change that sets another tag removes the fields of the former variant. */
-function withLeft(left: readonly Left[], stored: Fields, change: Fields): Fields {
-  const byPlace = new Map(left.map(one => [JSON.stringify(one[0]), one]))
-  const visit = (fields: Fields, place: Place): Fields => {
-    const [, tag, names] = byPlace.get(JSON.stringify(place)) ?? []
-    const isSwitched = tag !== undefined && !isSame(valueAt(stored, [...place, tag]), fieldOf(fields, tag))
+/** Stage 4. New objects get their defaults. A new tag removes the fields of the former variant. */
+function completedChange({ draft: { notes }, former, author }: Context, change: Fields): Fields {
+  const byPlace = new Map(notes.otherVariantFields.map(one => [JSON.stringify(one[0]), one]))
+  const withRemovals = (fields: Fields, place: Place): Fields => {
+    const [, tag, names = []] = byPlace.get(JSON.stringify(place)) ?? []
+    const isSwitched = tag !== undefined && !isSame(valueAt(former, [...place, tag]), fieldOf(fields, tag))
     const passed = Object.entries(fields).map(([name, value]) => [
       name,
-      isPatch(value) ? operatorOf('patch', visit(value.operand as Fields, [...place, name])) : value,
+      isPatch(value) ? operatorOf('patch', withRemovals(value.operand as Fields, [...place, name])) : value,
     ])
-    return { ...(isSwitched && removalsOf(names!)), ...Object.fromEntries(passed) }
+    return { ...(isSwitched && removalsOf(names)), ...Object.fromEntries(passed) }
   }
-  return visit(change, [])
+  const isWanted = (place: Place, name: string): boolean => place.length === 0 || author(place)?.has(name) !== false
+  return withRemovals(withObjectDefaults(notes.objectDefaults, former, change, isWanted), [])
+}
+
+/** @param added The fields that the stages have added to the change. */
+function namesByPlace({ draft, author, declared }: Context, added: readonly string[]): AuthorsChange['names'] {
+  const { variants: _, ...lists } = draft.notes.names
+  const names = new Map(Object.keys(lists).map(text => [text, [...(author(JSON.parse(text)) ?? [])]]))
+  return declared === undefined ? names : names.set('[]', [...declared, ...added])
 }
 
 /** The fields that only some of the variants have which the stored document may be of. */
-function ofSomeVariants(notes: DeclaredNames, stored: Fields, change: Fields): string[] {
-  const tagged = merged(stored, change)
-  const variants = listIn<Variant>(notes['variants']).filter(
-    ([place, , tags]) => place.length === 0 && tags.every(([at, values]) => fitsTag(valueAt(tagged, at), values)),
-  )
+function ofSomeVariants({ draft, former }: Context, change: Fields): string[] {
+  const variants = variantsFor(draft.notes.names, merged(former, change)).filter(([place]) => place.length === 0)
   const declared = variants.map(([, names]) => new Set(names))
   return Object.keys(change).filter(name => declared.some(names => !names.has(name)))
 }
 
 /** The fields to which a new variant may give a default that the change lacks. */
-function unfilled({ names, parsing, base }: Fields, stored: Fields, change: Fields): readonly string[] {
-  const [, tag] = listIn<Left>(fieldOf(names, 'left')).find(([place]) => place.length === 0) ?? []
-  if (tag === undefined || isSame(fieldOf(stored, tag), change[tag])) return []
-  // A call that has not seen the document also fills in the fields that all variants have.
+function lackingDefaults({ draft, former }: Context, change: Fields): readonly string[] {
+  const [tag, base] = [writtenTag(draft), draft.base?.document]
+  if (tag === undefined || isSame(fieldOf(former, tag), change[tag])) return []
+  // A call that has not seen the document also records defaults that all variants have.
   const isCommon = (name: string) => fieldOf(base, name) !== undefined && !isSame(fieldOf(base, tag), change[tag])
-  const filled = Object.keys(withFillings(fieldOf(names, 'filled'), {}, { [tag]: change[tag] }, () => true))
-  const defaulted = parsing === undefined ? filled.filter(name => !isCommon(name)) : (parsing as Parsing).entered
-  return (defaulted ?? []).filter(name => !Object.hasOwn(change, name) && (fieldOf(stored, name) ?? null) === null)
+  const recorded = Object.keys(withObjectDefaults(draft.notes.objectDefaults, {}, { [tag]: change[tag] }, () => true))
+  const names = draft.notes.schemaEffects?.variantDefaults ?? recorded.filter(name => !isCommon(name))
+  return names.filter(name => !Object.hasOwn(change, name) && !hasValue(former, name))
+}
+
+function uncommittedIn({ draft, former }: Context, change: Fields): Fields {
+  const doubtOf = doubtBy(draft.notes, former)
+  return mapChange(change, (value, place) => {
+    if (!isOperator(value) || value.kind !== 'arrayRemove') return undefined
+    const doubt = doubtOf(place)
+    return (value.operand as unknown[]).filter(one => doubt(one) !== undefined)
+  })
 }

@@ -1,12 +1,27 @@
-/** An update or put that steps carry to the present version. It then runs like any other update. */
+/**
+ * An update or put of an older version, which the steps of migrations translate to the present one:
+ *
+ * 1. `authors-change.ts` finds the plain change that its author's schema would make. It has a
+ *    worked example.
+ * 2. `carry.ts` applies each step to that change.
+ * 3. The result runs like any other update (`edit.ts`), on a document that is migrated already.
+ */
 
+import { assert } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { isArray } from '../../core-ports/options.ts'
+import {
+  type ChangingDraft,
+  documentId,
+  type Notes,
+  noNotes,
+  type UpdateDraft,
+} from '../../database/draft-format/types.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import { fieldOf, withoutFieldAt } from '../format/values.ts'
 import { migrated } from '../migrations/migrated-document.ts'
 import { picked } from '../migrations/run-steps.ts'
-import { stepsAfter } from '../migrations/steps.ts'
+import { isCarried, stepsAfter } from '../migrations/steps.ts'
 import type { Run } from '../revision/changed-document.ts'
 import { agree } from '../revision/list-pairs.ts'
 import { upgraded } from '../revision/revision.ts'
@@ -14,44 +29,41 @@ import type { Definition } from '../schema/definitions.ts'
 import { digestOf } from '../schema/drawn-ids.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { mapChange, merged, withoutOperators } from '../schema/operators.ts'
-import { awaited, type Coroutine, carriedOut, type Soon } from '../schema/validation.ts'
+import { awaited, type Coroutine, carriedOut } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { type Edit, replacedOf, updateOf } from '../write/edits.ts'
-import { type AuthorsChange, authorsChange, type OldDraft } from './authors-change.ts'
+import { type AuthorsChange, authorsChange } from './authors-change.ts'
 import { carried } from './carry.ts'
 import { defaultsAt } from './names.ts'
 
 /** Makes the edit for an update of the present version. */
-type Present = (definition: Definition, argument: Fields, run: Run) => Soon<Edit>
+type Present = (definition: Definition, draft: UpdateDraft, run: Run) => Edit
 
-/**
- * @param argument Unpacked, with a version from which steps lead here, and with its fields.
- * @throws INVALID_KEY. The edit throws ABSENT and VALIDATION.
- */
-export function carriedEdit(definition: Definition, write: 'put' | 'update', argument: Fields, present: Present): Edit {
+/** @throws INVALID_KEY. The edit throws ABSENT and VALIDATION. */
+export function carriedEdit(definition: Definition, draft: ChangingDraft, present: Present): Edit {
   const { key, version } = definition
-  const from = argument['version'] as number
-  const fields = argument[write === 'put' ? 'document' : 'change'] as Fields
-  const id = write === 'put' ? fieldOf(fields, key) : argument['id']
-  const draft = { write, argument, fields, steps: stepsAfter(definition, from) }
+  const { kind, version: from } = draft
+  assert(isCarried(definition, from), 'steps lead from the version of a carried draft to the present one')
+  const [id, steps] = [documentId(draft, key), stepsAfter(definition, from)]
   // The author's page has warned of its typing errors.
   const quiet = { ...definition, warn: undefined }
   function* deciding(current: Fields | undefined): Coroutine<Fields | undefined> {
     if (current === undefined) {
-      const document = write === 'put' && (yield* awaited(migrated(fields, from, definition)))
+      const document = kind === 'put' && (yield* awaited(migrated(draft.document, from, definition)))
       return yield* awaited((document ? replacedOf(quiet, document) : updateOf(quiet, id, {})).decide(current))
     }
     let after: AuthorsChange
     try {
-      after = yield* carried(quiet, draft.steps, authorsChange(quiet, draft, current), current)
+      after = yield* carried(quiet, steps, authorsChange(quiet, draft, steps, current), current)
     } catch (cause) {
       throw notCarried(definition, from, cause)
     }
-    const update = { version, id, change: after.change, names: namesOf(definition, draft, after, current) }
-    const edit = yield* awaited(present(quiet, update, { once: onceFor(definition, after) }))
+    const notes = notesAfter(definition, draft.notes, after, current)
+    const update: UpdateDraft = { kind: 'update', version, id, change: after.change, notes }
+    const edit = present(quiet, update, { once: onceFor(definition, after) })
     return yield* awaited(edit.decide(withoutRemoved(definition, draft, after, current)))
   }
-  return { id: encodeId(id, key), kind: write, decide: current => carriedOut(deciding(current)) }
+  return { id: encodeId(id, key), kind, decide: current => carriedOut(deciding(current)) }
 }
 
 function notCarried({ name }: Definition, from: number, cause: unknown): HarmonyError {
@@ -60,15 +72,14 @@ function notCarried({ name }: Definition, from: number, cause: unknown): Harmony
   return new HarmonyError('VALIDATION', message, { issues, cause })
 }
 
-/** The `names` of the carried draft. */
-function namesOf(definition: Definition, { argument }: OldDraft, after: AuthorsChange, current: Fields): Fields {
-  const previewed: number[] = []
-  mapChange(after.previewed, operands => isArray(operands) && operands.map(one => previewed.push(digestOf(one))))
-  const notes = argument['names']
+/** The notes of the translated draft. Its change has the effects of all others already. */
+function notesAfter(definition: Definition, notes: Notes, after: AuthorsChange, current: Fields): Notes {
+  const digests: number[] = []
+  mapChange(after.uncommitted, operands => isArray(operands) && operands.map(one => digests.push(digestOf(one))))
   const tagged = merged(current, after.change)
   // If a step hides the stored tag, the names are those of all variants, so this schema chooses.
   const isOfOtherVariant = (place: Place, name: unknown): boolean =>
-    fieldOf(notes, 'variants') !== undefined &&
+    notes.names.variants !== undefined &&
     fieldsOf(definition).strips(place, `${name}`, tagged, 'every') &&
     !fieldsOf(definition).strips(place, `${name}`, {}, 'every')
   const lists = [...after.names].map(([text, names]) => {
@@ -76,15 +87,16 @@ function namesOf(definition: Definition, { argument }: OldDraft, after: AuthorsC
     return [text, names.filter(name => !isOfOtherVariant(place, name))]
   })
   // Without `variants`, the run would not look up its own names in a union whose tag is not given.
-  return { ...Object.fromEntries(lists), variants: [], previewed, isBlind: fieldOf(notes, 'isBlind') }
+  const names = { ...Object.fromEntries(lists), variants: [] }
+  return { ...noNotes, names, uncommittedElements: digests, isUnseen: notes.isUnseen }
 }
 
 /**
  * An update leaves a field with a default alone. If only a later version has given it that default,
  * the author has removed the value.
  */
-function withoutRemoved(definition: Definition, draft: OldDraft, after: AuthorsChange, current: Fields): Fields {
-  const isNoted = draft.write === 'put' || draft.argument['parsing'] !== undefined
+function withoutRemoved(definition: Definition, draft: ChangingDraft, after: AuthorsChange, current: Fields): Fields {
+  const isNoted = draft.kind === 'put' || draft.notes.schemaEffects !== undefined
   const tagged = merged(current, after.change)
   let document = current
   mapChange(after.change, (value, place) => {

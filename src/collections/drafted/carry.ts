@@ -44,7 +44,7 @@ const unparsedBy = (step: FieldStep, name: string): HarmonyError =>
   refusal(step, name, `needs "${name}" as the former schema would store it, which the draft has not recorded`)
 
 function moved(step: PathStep, draft: AuthorsChange): AuthorsChange {
-  const { change, names, unparsed, unproven, undecided, previewed } = draft
+  const { change, names, unparsed, unproven, variantDependent, uncommitted } = draft
   const isConverted = step.kind === 'convertField'
   for (const name of isConverted ? unparsed : [])
     mapAt(picked(change, [name]), step.path, value => {
@@ -57,8 +57,8 @@ function moved(step: PathStep, draft: AuthorsChange): AuthorsChange {
     names: placesAfter(step, names, change),
     unparsed: renamed(unparsed),
     unproven: isConverted ? without(unproven, step.path.slice(0, 1)) : renamed(unproven),
-    undecided: renamed(undecided),
-    previewed: walked(step, previewed) as Fields,
+    variantDependent: renamed(variantDependent),
+    uncommitted: walked(step, uncommitted) as Fields,
   }
 }
 
@@ -96,13 +96,13 @@ function* derived(
   draft: AuthorsChange,
   current: Fields,
 ): Coroutine<AuthorsChange> {
-  const { change, names, unparsed, unproven, undecided } = draft
+  const { change, names, unparsed, unproven, variantDependent } = draft
   const { key } = definition
   assertFree(step, withoutUndefined(change))
   const inputs = step.inputs.filter(name => name !== key)
   for (const name of inputs) {
     if (unparsed.has(name) && Object.hasOwn(change, name)) throw unparsedBy(step, name)
-    if (undecided.has(name))
+    if (variantDependent.has(name))
       throw refusal(step, name, `needs "${name}", but the draft does not show what the stored variant makes of that`)
   }
   const named = inputs.filter(name => Object.hasOwn(change, name))

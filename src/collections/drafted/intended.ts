@@ -2,33 +2,35 @@
 
 import { unwrap } from '../../base/errors.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
+import { encodeDraft } from '../../database/draft-format/encode.ts'
+import type { StoredArgument } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
-import { isSame, withoutFieldAt } from '../format/values.ts'
+import { isSame } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { QueryWrite } from '../write/by-query/query-write.ts'
 import type { Edit } from '../write/edits.ts'
-import { type Intent, type Step, termsOf } from '../write/intent.ts'
-import { draftedArgument, replacingArgument } from './argument.ts'
+import { type IntendedEdit, type Intent, termsOf } from '../write/intent.ts'
+import { putDraft, updateDraft } from './new-draft.ts'
 import { RecentDocuments } from './recent-documents.ts'
 
 /** Undefined if only the page can run the edit, or if it is invalid, which its run will report. */
-export function stepOf(
+export function intendedEdit(
   definition: Definition,
   { id: encoded, kind, change, likely, hasFallback }: Edit,
-): Step | undefined {
+): IntendedEdit | undefined {
   const { recent = new RecentDocuments() } = definition
   try {
     const [id] = unwrap(decodeKey(encoded))
     if (kind === 'delete') return deletionOf(id)
     if (hasFallback) return undefined
-    if (kind === 'put') return [kind, replacingArgument(definition, likely!, recent)]
+    if (kind === 'put') return [kind, encodeDraft(putDraft(definition, likely!, recent))]
     return change && ['update', updateArgument(definition, id, change, recent)]
   } catch {
     return undefined
   }
 }
 
-/** Undefined as for `stepOf`. */
+/** Undefined as for `intendedEdit`. */
 export function queryIntentOf(definition: Definition, { kind, query, change }: QueryWrite): Intent | undefined {
   if (query.filter !== undefined || typeof change === 'function') return undefined
   const intent = { collection: definition.name, terms: termsOf(definition, query), query }
@@ -43,14 +45,11 @@ export function queryIntentOf(definition: Definition, { kind, query, change }: Q
   }
 }
 
-const deletionOf = (id: unknown): Step => ['delete', { id, names: { isBlind: true } }]
+const deletionOf = (id: unknown): IntendedEdit => ['delete', encodeDraft({ kind: 'delete', id, isUnseen: true })]
 
-function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): object {
-  const {
-    input: _,
-    parsing: __,
-    ...argument
-  } = draftedArgument(definition, 'update', [id, change], recent, () => undefined)
+function updateArgument(definition: Definition, id: unknown, change: Fields, recent: RecentDocuments): StoredArgument {
+  const draft = updateDraft(definition, 'update', [id, change], recent, () => undefined)
   // The host declines an edit that needs a default, and the page then draws one for each document.
-  return { ...argument, names: withoutFieldAt(argument.names as Fields, ['filled']) }
+  const notes = { ...draft.notes, objectDefaults: [], schemaEffects: undefined }
+  return encodeDraft({ ...draft, notes, input: undefined })
 }

@@ -4,26 +4,21 @@
  * and the run chooses among them.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { isOperator, operandsOf } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
-import { operandsOf } from '../../database/drafted-operators.ts'
+import type { Notes, OtherVariantFields, SchemaNames, Tags, Variant } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, type Path, valueAt, withoutFieldAt, withoutUndefined } from '../format/values.ts'
-import { type DeclaredNames, declaredNames, type NamesAt, namesIn, objectsAt } from '../revision/declared-names.ts'
+import { declaredNames, type NamesAt, namesIn, objectsAt } from '../revision/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf, fitsTag } from '../schema/field-tree.ts'
 import type { Shape } from '../schema/field-types.ts'
-import { isPatch, merged } from '../schema/operators.ts'
+import { isPatch } from '../schema/operators.ts'
 import { resultAtOnce } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
 /** Bounds the recursion, because a value may contain itself. */
 const depthMax = 16
-
-type Tags = readonly (readonly [place: Place, values: readonly unknown[]])[]
-export type Left = readonly [place: Place, tag: string, names: readonly string[], value: unknown]
-/** The names of an object in the documents that have these tags. */
-export type Variant = readonly [place: Place, names: readonly string[], tags: Tags]
 
 /**
  * Empty unless the document or a patched object is a union whose tag the change lacks.
@@ -59,12 +54,12 @@ function variantsOf(definition: Definition, change: Fields, which?: 'all'): Vari
 }
 
 /** The fields of the variants that this change leaves if it sets another tag. */
-export function leftBy(
+export function otherVariantFieldsOf(
   definition: Definition,
   change: unknown,
   shapes = fieldsOf(definition).root,
   place: Place = [],
-): Left[] {
+): OtherVariantFields[] {
   const tree = fieldsOf(definition)
   const fitting = tree.fitting(shapes, change)
   const [tag] = (shapes.length > 1 && tree.tagsOf(shapes).get(fitting[0]!)?.[0]) || []
@@ -75,9 +70,9 @@ export function leftBy(
     const within = typeof value === 'object' && place.length < depthMax ? tree.inside(fitting, name) : []
     const objects = within.length === 0 ? [] : (isArray(value) ? value : [value]).filter(isRecord)
     const each = isArray(value) ? tree.inside(within, 0) : within
-    return objects.flatMap(one => leftBy(definition, one, each, [...place, name]))
+    return objects.flatMap(one => otherVariantFieldsOf(definition, one, each, [...place, name]))
   })
-  const all: Left[] = names.length === 0 ? inner : [[place, tag!, names, fieldOf(change, tag!)], ...inner]
+  const all: OtherVariantFields[] = names.length === 0 ? inner : [[place, tag!, names, fieldOf(change, tag!)], ...inner]
   return [...new Map(all.map(one => [one.join('\0'), one])).values()]
 }
 
@@ -87,29 +82,27 @@ function pathsAt(value: unknown, place: Place, path: Path = []): Path[] {
   return place.length === 0 ? [path] : pathsAt(fieldOf(value, place[0]!), place.slice(1), [...path, place[0]!])
 }
 
-/**
- * Removes the fields of the variant that a change has left, which an older schema would keep as
- * unknown ones. A guest may send anything as `left`.
- */
-export function withoutLeft(definition: Definition, left: unknown, stored: Fields, document: Fields): Fields {
-  try {
-    return ((left ?? []) as Left[])
-      .flatMap(([place, tag, names, value]) => {
-        // A still newer schema may have given this variant such a field, too.
-        const own = new Set(objectsAt(stored, place).flatMap(one => (one[tag] === value ? Object.keys(one) : [])))
-        return pathsAt(document, place)
-          .filter(path => valueAt(document, [...path, tag]) === value)
-          .flatMap(path =>
-            Object.keys(valueAt(document, path)!)
-              .filter(name => names.includes(name) && !own.has(name))
-              .filter(name => fieldsOf(definition).strips(path, name, document, 'every'))
-              .map(name => [...path, name]),
-          )
-      })
-      .reduce(withoutFieldAt, document)
-  } catch {
-    return document
-  }
+/** Removes the fields of a former variant, which an older schema would keep as unknown ones. */
+export function withoutOtherVariantFields(
+  definition: Definition,
+  { otherVariantFields }: Notes,
+  stored: Fields,
+  document: Fields,
+): Fields {
+  return otherVariantFields
+    .flatMap(([place, tag, names, value]) => {
+      // A still newer schema may have given this variant such a field, too.
+      const own = new Set(objectsAt(stored, place).flatMap(one => (one[tag] === value ? Object.keys(one) : [])))
+      return pathsAt(document, place)
+        .filter(path => valueAt(document, [...path, tag]) === value)
+        .flatMap(path =>
+          Object.keys(valueAt(document, path) ?? {})
+            .filter(name => names.includes(name) && !own.has(name))
+            .filter(name => fieldsOf(definition).strips(path, name, document, 'every'))
+            .map(name => [...path, name]),
+        )
+    })
+    .reduce(withoutFieldAt, document)
 }
 
 /** Whether a field has a default, for each variant that declares it and that the tags allow. */
@@ -128,7 +121,7 @@ export function defaultsAt(definition: Definition, document: Fields, place: Plac
 }
 
 /** The fields that this change sets to `undefined`, and that have a default in each variant. */
-export function defaultedIn(definition: Definition, change: Fields): string[] {
+export function fieldsWithDefaultIn(definition: Definition, change: Fields): string[] {
   return Object.keys(change).filter(name => {
     if (change[name] !== undefined) return false
     const variants = defaultsAt(definition, change, [name])
@@ -136,7 +129,7 @@ export function defaultedIn(definition: Definition, change: Fields): string[] {
   })
 }
 
-function joined(variants: readonly Variant[]): DeclaredNames {
+function joined(variants: readonly Variant[]): SchemaNames {
   const sets = new Map<string, Set<string>>()
   for (const [place, names] of variants) {
     const text = JSON.stringify(place)
@@ -146,29 +139,17 @@ function joined(variants: readonly Variant[]): DeclaredNames {
   return Object.fromEntries([...sets].map(([text, names]) => [text, [...names]]))
 }
 
-/** The recorded names that apply to this document. A guest may send anything as `names`. */
-export function namesFor(names: DeclaredNames | undefined, document: Fields): NamesAt {
-  const variants = names?.['variants']
-  if (!isArray(variants)) return namesIn(names)
-  try {
-    const fits = ([, , tags]: Variant) => tags.every(([place, values]) => fitsTag(valueAt(document, place), values))
-    return namesIn({ ...names, ...joined((variants as Variant[]).filter(fits)) })
-  } catch {
-    return namesIn(undefined)
-  }
-}
+/** The variants that this document may be of. */
+export const variantsFor = ({ variants = [] }: SchemaNames, document: Fields): Variant[] =>
+  variants.filter(([, , tags]) => tags.every(([place, values]) => fitsTag(valueAt(document, place), values)))
 
-/** The tags by which this document lacks a field of the change that another variant declares. */
-export function tagsAgainst(names: DeclaredNames | undefined, document: Fields, change: Fields): string[] {
-  const declared = namesFor(names, merged(document, change))([])
-  try {
-    return ((names?.['variants'] ?? []) as Variant[])
-      .filter(([place, own]) => place.length === 0 && own.some(name => !declared?.has(name)))
-      .flatMap(([, , tags]) => tags.map(([place]) => String(place[0])))
-  } catch {
-    return []
-  }
-}
+/** The recorded names that apply to this document. */
+export const namesFor = (names: SchemaNames, document: Fields): NamesAt =>
+  namesIn(names.variants === undefined ? names : { ...names, ...joined(variantsFor(names, document)) })
+
+/** Whether this schema keeps a field of this document, in any variant that it may be of. */
+export const isDeclaredIn = (definition: Definition, document: Fields, place: Place, name: string): boolean =>
+  !fieldsOf(definition).strips(place, name, document, 'every')
 
 /** @param stored Returns the document that the draft changes. Few schemas need it. */
 export function namesOfDraft(
@@ -177,7 +158,7 @@ export function namesOfDraft(
   given: Fields,
   stored: () => Fields | undefined,
   hasVariants = true,
-): DeclaredNames {
+): SchemaNames {
   const { key } = definition
   const fields = operandsOf(given)
   const documents = (): Fields[] => {

@@ -2,25 +2,29 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import { invalid } from '../../core-ports/options.ts'
+import type { ObjectDefaults } from '../../database/draft-format/types.ts'
 import { encodeId, type Fields } from '../format/layout.ts'
 import type { StoredBytes } from '../format/stored-document.ts'
 import { fieldOf, isSame } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
-import { fieldsOf } from '../schema/field-tree.ts'
 import { merged, withoutOperators } from '../schema/operators.ts'
 import { awaited, type Coroutine, carriedOut, type Soon } from '../schema/validation.ts'
-import type { Place } from '../schema/watched-fields.ts'
 import type { Edit } from '../write/edits.ts'
 import { newDocument } from '../write/upsert.ts'
-import { withFillings } from './fillings.ts'
+import { isDeclaredIn } from './names.ts'
+import { withObjectDefaults } from './object-defaults.ts'
 
 /**
- * Returns `orInsert` as it is stored. Both branches get the ids and times that the call has drawn.
+ * Returns `orInsert`. Both branches get the ids and times that the call has drawn.
  * @param change With the output of the schema.
- * @param filled From `fillingsOf`.
  * @throws VALIDATION
  */
-export function orInsertOf(definition: Definition, id: unknown, change: Fields, filled: readonly unknown[]): Fields {
+export function orInsertOf(
+  definition: Definition,
+  id: unknown,
+  change: Fields,
+  defaults: readonly ObjectDefaults[],
+): Fields {
   const documentOf = (fields: Fields): Fields => {
     const made = carriedOut(newDocument(definition, id, fields))
     if (!(made instanceof Promise)) return made
@@ -29,14 +33,15 @@ export function orInsertOf(definition: Definition, id: unknown, change: Fields, 
       `db.draft.${definition.name}.upsert returns at once, but this schema is asynchronous; write a mutator`,
     )
   }
-  const completed = (start: Fields): Fields => {
-    const isDeclared = (place: Place, field: string): boolean =>
-      !fieldsOf(definition).strips(place, field, merged(start, change), 'every')
-    return withFillings(filled, start, change, isDeclared)
-  }
-  const document = documentOf(filled.length === 0 ? change : completed(documentOf(withoutOperators(change))))
+  const completed = (start: Fields): Fields =>
+    withObjectDefaults(defaults, start, change, (...field) => isDeclaredIn(definition, merged(start, change), ...field))
+  const document = documentOf(defaults.length === 0 ? change : completed(documentOf(withoutOperators(change))))
+  // The encoder stores a value once if both have the very same.
   return Object.fromEntries(
-    Object.entries(document).map(([name, value]) => [name, isSame(value, fieldOf(change, name)) ? undefined : value]),
+    Object.entries(document).map(([name, value]) => [
+      name,
+      isSame(value, fieldOf(change, name)) ? fieldOf(change, name) : value,
+    ]),
   )
 }
 

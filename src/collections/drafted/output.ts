@@ -26,7 +26,7 @@ import { carriedOut } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
 /** The document as the page has it last, or as it was last shown or committed. */
-type Seen = (source?: 'screen' | 'commit') => Fields | undefined
+export type Seen = (source?: 'screen' | 'commit') => Fields | undefined
 
 /**
  * Puts stored values back in place of their fallbacks. The page's last document may have the change
@@ -43,7 +43,7 @@ export function keepingMost<T>(seen: Seen, output: T, keeping: (stored: Fields) 
 /**
  * Returns the fields whose output differs from their input.
  * @param seen It may be outdated, and few schemas need it.
- * @param agreed Gets the output of each value on which all variants agree, for `parsingOf`.
+ * @param agreed Gets the output of each value on which all variants agree, for `schemaEffectsOf`.
  */
 export function outputOf(
   definition: Definition,

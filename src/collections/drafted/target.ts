@@ -3,12 +3,12 @@
  */
 
 import { onlyOf } from '../../core-ports/own-row.ts'
-import type { DraftCall, DraftTarget } from '../../database/collection-layer.ts'
-import { unpackOperators } from '../../database/drafted-operators.ts'
+import type { DraftTarget } from '../../database/collection-layer.ts'
+import { type DecodedDraft, documentId, writtenFields } from '../../database/draft-format/types.ts'
 import { collectionAt } from '../format/known-catalog.ts'
 import { catalogKey, encodeId, type Fields, keyIn } from '../format/layout.ts'
 import { encodeDocument, type StoredBytes, schemaVersionOf, storedFields } from '../format/stored-document.ts'
-import { fieldOf, isRecord, isSame, withoutFieldAt, withoutUndefined } from '../format/values.ts'
+import { fieldOf, isSame, withoutFieldAt, withoutUndefined } from '../format/values.ts'
 import { documentOf } from '../migrations/migrated-document.ts'
 import { isCarried } from '../migrations/steps.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
@@ -24,16 +24,12 @@ import { documentName, type RecentDocuments } from './recent-documents.ts'
 export function targetOf(
   definition: Definition,
   recent: RecentDocuments,
-  write: DraftCall,
-  packed: unknown,
+  draft: DecodedDraft,
 ): DraftTarget | undefined {
+  if (draft.kind === 'malformed' || draft.version === undefined || draft.version > definition.version) return undefined
   const { name, key } = definition
-  const argument = unpackOperators(packed)
-  const version = fieldOf(argument, 'version')
-  const isChange = write === 'update' || write === 'upsert'
-  const fields = write === 'delete' ? {} : fieldOf(argument, isChange ? 'change' : 'document')
-  if (typeof version !== 'number' || version > definition.version || !isRecord(fields)) return undefined
-  const id = fieldOf(argument, 'id') ?? fields[key]
+  const { kind, version } = draft
+  const [id, fields] = [documentId(draft, key), writtenFields(draft)]
   const isOld = version < definition.version
   // For steps, a base is the evidence that the author has run its schema. So only that records one.
   const takesBase = !isCarried(definition, version)
@@ -47,7 +43,7 @@ export function targetOf(
   let shown = recent.recall(name, id)
   return {
     document: `${version} ${documentName(name, id)}`,
-    needsBase: needsBase(definition, packed),
+    needsBase: needsBase(definition, draft),
     async read(entriesOf) {
       const found = collectionAt(onlyOf(await entriesOf([catalogKey])), name)
       return found && inVersion(onlyOf(await entriesOf([keyIn(found.number, encodeId(id, key))])))
@@ -67,17 +63,17 @@ export function targetOf(
     },
     async madeOn(base, committed) {
       if (isOld) return undefined
-      const edit = write === 'put' ? replacedOf(definition, fields) : updateOf(definition, id, fields)
+      const edit = kind === 'put' ? replacedOf(definition, fields) : updateOf(definition, id, fields)
       const differing = async (stored: Fields): Promise<Fields | undefined> => {
         const result = (await edit.decide(stored))!
         const given: Fields = { ...stored, ...fields }
-        const names = Object.keys(write === 'put' ? given : withoutOperators(fields)).filter(
+        const names = Object.keys(kind === 'put' ? given : withoutOperators(fields)).filter(
           one => !isSame(given[one], fieldOf(result, one)),
         )
         return names.length === 0 ? undefined : Object.fromEntries(names.map(one => [one, fieldOf(result, one)]))
       }
       const made = (await differing(base)) && (await differing(await asStored(definition, base, committed)))
-      if (made === undefined || write === 'put') return made
+      if (made === undefined || kind === 'put') return made
       // A field that `undefined` leaves alone has to equal the base, which may not be parsed yet.
       // An invalid base is of a draft that will be refused, so that resets no field to its default.
       const fits = async (one: Fields) => (await carriedOut(probed(definition, one))).made !== undefined
@@ -88,9 +84,9 @@ export function targetOf(
       return kept
     },
     after(base, made) {
-      if (write === 'insert') return base ?? fields
-      if (write === 'delete') return undefined
-      if (isChange && base === undefined) return fieldOf(argument, 'orInsert') as Fields | undefined
+      if (kind === 'insert') return base ?? fields
+      if (kind === 'delete') return undefined
+      if (kind !== 'put' && base === undefined) return kind === 'upsert' ? draft.orInsert : undefined
       try {
         return withoutUndefined({ ...applied(definition, base, fields), ...made })
       } catch {

@@ -4,7 +4,7 @@
  */
 
 import { HarmonyError, messageOf } from '../../base/errors.ts'
-import { isOperator, type Operator, operatorOf } from '../../core-ports/encoding/operator.ts'
+import { isOperator, type Operator, operatedTypes, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame } from '../format/values.ts'
@@ -118,7 +118,7 @@ function walkedOperator(step: PathStep, operator: Operator, depth: number): Oper
   const { kind, operand } = operator
   const name = step.path[depth]
   if (name !== undefined && kind === 'patch') return operatorOf(kind, walk(step, operand, depth, 'change'))
-  if (name !== undefined && (kind === 'increment' || name !== '*')) return operator
+  if (name !== undefined && (operatedTypes[kind] !== 'list' || name !== '*')) return operator
   // Only a rename keeps different elements different.
   if (step.kind !== 'renameField') throw refusal(step, `cannot be applied to ${kind}()`)
   return operatorOf(kind, walk(step, operand, depth, 'value'))

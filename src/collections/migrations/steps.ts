@@ -53,8 +53,8 @@ export const stepsAfter = ({ migrations }: Versions, from: number): readonly Fie
   migrations.filter(({ version }) => version > from).flatMap(({ steps }) => steps)
 
 /** Whether steps lead from this version of a draft to the present one. */
-export const isCarried = (versions: Versions, from: unknown): boolean =>
-  typeof from === 'number' && from < versions.version && from >= stepsStartAt(versions)
+export const isCarried = (versions: Versions, from: number): boolean =>
+  from < versions.version && from >= stepsStartAt(versions)
 
 /** A step as the app has written it, without its function. */
 export function textOf(step: FieldStep): string {

@@ -4,7 +4,7 @@
  *
  * K21  Each declared field that an update names has the value that it meant, or the update fails.
  */
-import { isOperator, type Operator } from '../../core-ports/encoding/operator.ts'
+import { isOperator, type Operator, operatedTypes } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
@@ -137,7 +137,7 @@ function* assertNoFallback(definition: Definition, place: Place, input: Fields, 
 function hasValueAt(change: unknown, [step, ...rest]: Path): boolean {
   const value = step === undefined ? undefined : fieldOf(change, step)
   if (isPatch(value)) return hasValueAt(value.operand, rest)
-  return isOperator(value) ? value.kind === 'increment' : value !== undefined
+  return isOperator(value) ? operatedTypes[value.kind] !== 'list' : value !== undefined
 }
 
 /** Whether a value has all of the schema's output. K6 may add fields, and K8 may keep an input. */

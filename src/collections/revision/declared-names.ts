@@ -7,6 +7,7 @@
  *      that only this schema declares.
  */
 import { isArray } from '../../core-ports/options.ts'
+import type { SchemaNames } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -16,7 +17,7 @@ import { type Place, refusedNames, watchedRun } from '../schema/watched-fields.t
 import { agree, originsOf, partnersOf } from './list-pairs.ts'
 import { madeUpName } from './unknown-fields.ts'
 
-/** Lists of names, by the JSON text of their place. A guest may send anything in its place. */
+/** The stored `names` of a draft, for `legacy/`. */
 export type DeclaredNames = Readonly<Record<string, unknown>>
 
 /** Returns undefined for an object into which the schema has not looked. */
@@ -26,9 +27,8 @@ export type NamesAt = (place: Place) => ReadonlySet<unknown> | undefined
 const listedMax = 8
 const rememberedMax = 256
 
-export function namesIn(names: unknown): NamesAt {
-  const lists = Object.entries(isRecord(names) ? names : {})
-  const sets = new Map(lists.map(([place, list]) => [place, new Set(isArray(list) ? list : [])]))
+export function namesIn(names: SchemaNames): NamesAt {
+  const sets = new Map(Object.entries(names).map(([place, list]) => [place, new Set<unknown>(list)]))
   return place => sets.get(JSON.stringify(place))
 }
 
@@ -40,7 +40,7 @@ export function declaredNames(
   definition: Definition,
   input: Fields,
   documents = (): readonly Fields[] => [],
-): DeclaredNames {
+): SchemaNames {
   const found: Record<string, readonly string[]> = {}
   let listed = 0
   for (const [text, { place, read, asked, isListed }] of watchedRun(definition.schema, input)) {

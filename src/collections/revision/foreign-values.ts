@@ -6,7 +6,7 @@
  * K23  A declared fallback never replaces a stored value that a write leaves unchanged.
  */
 import { HarmonyError, type Issue, isHarmonyError } from '../../base/errors.ts'
-import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { isOperator, operatedTypes } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt } from '../format/values.ts'
@@ -86,7 +86,7 @@ function editsInside(change: unknown, [step, ...rest]: Path): boolean {
   if (step === undefined) return true
   const value = fieldOf(change, step)
   if (isPatch(value)) return editsInside(value.operand, rest)
-  return rest.length === 0 && isOperator(value) && value.kind !== 'increment'
+  return rest.length === 0 && isOperator(value) && operatedTypes[value.kind] === 'list'
 }
 
 const advice = "if a newer release has stored it, raise the collection's version there"

@@ -1,8 +1,16 @@
 /** The operators of an update, as far as they need no run of the schema. */
 
+import { unreachable } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { isOperator, misplaced, type Operator, operatorOf } from '../../core-ports/encoding/operator.ts'
+import {
+  isOperator,
+  isOperatorKind,
+  misplaced,
+  type Operator,
+  operatedTypes,
+  operatorOf,
+} from '../../core-ports/encoding/operator.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { isArray, shown } from '../../core-ports/options.ts'
@@ -76,6 +84,7 @@ export function takenChange(definition: Definition, change: object): Fields {
     const { kind, operand } = value
     if (place[0] === definition.key) refuse('an update cannot change the id, so it takes no operator')
     if (place.length > valueDepthMax) refuse(`patch() is nested more than ${valueDepthMax} deep`)
+    if (!isOperatorKind(kind)) refuse(`${kind}() is of a newer copy of the package than this database`)
     const expected = expectedOperand(value)
     if (expected !== undefined) refuse(`${kind}() takes ${expected}, not ${shown(operand)}`)
     if (fieldsOf(definition).hasTransform(place)) refuse(transformed)
@@ -98,9 +107,14 @@ const isCopiedPatch = (definition: Definition, value: unknown, place: Place): bo
 
 /** Undefined if the operand fits. */
 function expectedOperand({ kind, operand }: Operator): string | undefined {
-  if (kind === 'patch') return isRecord(operand) ? undefined : 'an object with the changed fields'
-  if (kind !== 'increment') return isArray(operand) ? undefined : 'elements'
-  return Number.isFinite(operand) || typeof operand === 'bigint' ? undefined : 'a finite number or a bigint'
+  switch (operatedTypes[kind]) {
+    case 'number':
+      return Number.isFinite(operand) || typeof operand === 'bigint' ? undefined : 'a finite number or a bigint'
+    case 'list':
+      return isArray(operand) ? undefined : 'elements'
+    case 'object':
+      return isRecord(operand) ? undefined : 'an object with the changed fields'
+  }
 }
 
 /**
@@ -118,23 +132,32 @@ export function operated(
   const resultOf = ({ kind, operand }: Operator, found: unknown, place: Place): unknown => {
     const wrongType = (type: string) =>
       refusal(definition, place, `this ${kind}() needs ${type}, but the field has ${shown(found)}`)
-    if (kind === 'patch') {
-      if (found !== undefined && !isRecord(found)) throw wrongType('an object')
-      return operatorOf(kind, operated(definition, found, operand, onValue, place))
+    const storedList = (): readonly unknown[] => {
+      if (found !== undefined && !isArray(found)) throw wrongType('an array')
+      return found ?? []
     }
-    if (kind === 'increment') {
-      if (found === undefined) return operand
-      if (typeof found !== typeof operand) throw wrongType(`a ${typeof operand}`)
-      const sum = (found as number) + (operand as number)
-      if (typeof sum === 'bigint' || Number.isFinite(sum)) return sum
-      throw refusal(definition, place, `increment() would make it ${sum}`)
+    switch (kind) {
+      case 'patch':
+        if (found !== undefined && !isRecord(found)) throw wrongType('an object')
+        return operatorOf(kind, operated(definition, found, operand, onValue, place))
+      case 'increment': {
+        if (found === undefined) return operand
+        if (typeof found !== typeof operand) throw wrongType(`a ${typeof operand}`)
+        const sum = (found as number) + (operand as number)
+        if (typeof sum === 'bigint' || Number.isFinite(sum)) return sum
+        throw refusal(definition, place, `increment() would make it ${sum}`)
+      }
+      case 'arrayUnion': {
+        const known = new ValueSet(storedList())
+        return [...storedList(), ...(operand as unknown[]).filter(one => known.add(one))]
+      }
+      case 'arrayRemove': {
+        const [list, removed] = [storedList(), new ValueSet(operand as unknown[])]
+        return list.filter(one => !removed.has(one))
+      }
+      default:
+        return unreachable(kind)
     }
-    const [list, elements] = [found ?? [], operand as readonly unknown[]]
-    if (!isArray(list)) throw wrongType('an array')
-    const known = new ValueSet(kind === 'arrayUnion' ? list : elements)
-    return kind === 'arrayUnion'
-      ? [...list, ...elements.filter(one => known.add(one))]
-      : list.filter(one => !known.has(one))
   }
   return mapFields(change, (passed, name) => {
     const place = [...within, name]

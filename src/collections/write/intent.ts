@@ -8,25 +8,25 @@
 
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import type { Intended } from '../../core-ports/ports.ts'
-import type { DraftedWrite } from '../../database/collection-layer.ts'
+import type { DraftedWrite, StoredArgument } from '../../database/draft-format/types.ts'
 import { indexKeyOf } from '../format/catalog.ts'
 import type { GivenQuery } from '../query/given.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Edit } from './edits.ts'
 
-/** A call in the form of its draft (`drafted/argument.ts`). */
-export type Step = readonly [write: DraftedWrite, argument: object]
+/** A call in the form of its draft. */
+export type IntendedEdit = readonly [write: DraftedWrite, argument: StoredArgument]
 
 /**
- * Without a query, the steps are edits of one document, and the result lists the document after
- * each, encoded. The host may leave out the last ones. With a query, the only step applies to each
+ * Without a query, `steps` has edits of one document, and the result lists the document after
+ * each, encoded. The host may leave out the last ones. With a query, its only edit applies to each
  * match, and the result is `Matches`.
  */
 export interface Intent {
   readonly collection: string
   /** From `termsOf`. */
   readonly terms: string
-  readonly steps: readonly Step[]
+  readonly steps: readonly IntendedEdit[]
   readonly query?: GivenQuery
   /** As in `QueryWriter`. */
   readonly ids?: readonly Uint8Array[] | undefined
@@ -34,7 +34,7 @@ export interface Intent {
 
 export interface IntentTarget {
   /** Undefined if the edit is not for a host. */
-  stepOf(definition: Definition, edit: Edit): Step | undefined
+  intendedEdit(definition: Definition, edit: Edit): IntendedEdit | undefined
   /** Undefined: the host has declined. */
   intend(intent: Intent): Promise<Intended | undefined>
 }

@@ -39,7 +39,7 @@ import {
   type StoredDocument,
 } from './change.ts'
 import { type Edit, rewriteOf } from './edits.ts'
-import { hasOperators, type IntentTarget, type Step, termsOf } from './intent.ts'
+import { hasOperators, type IntendedEdit, type IntentTarget, termsOf } from './intent.ts'
 import { assertNotReferred, type RangeTarget } from './references.ts'
 import type { ReservedValues } from './reserved-values.ts'
 
@@ -231,9 +231,9 @@ async function appliedByHost(
   stored: StoredBytes | undefined,
 ): Promise<Applied | undefined> {
   const { name } = definition
-  const steps: Step[] = []
+  const steps: IntendedEdit[] = []
   for (const edit of batch.edits.slice(0, Math.min(most, guestResultsMax, 1 + guestBytesMax / sizeOf(stored)))) {
-    const step = batch.isWithdrawn?.(steps.length) ? undefined : host.stepOf(definition, edit)
+    const step = batch.isWithdrawn?.(steps.length) ? undefined : host.intendedEdit(definition, edit)
     if (step === undefined) break
     steps.push(step)
   }

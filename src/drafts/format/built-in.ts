@@ -5,7 +5,9 @@
  */
 import type { Transaction } from '../../api/types.ts'
 import { invalid } from '../../core-ports/options.ts'
-import type { DraftCall, DraftedArgument, DraftedWrite, DraftedWriter } from '../../database/collection-layer.ts'
+import type { DraftedWriter } from '../../database/collection-layer.ts'
+import { decodeDraft } from '../../database/draft-format/decode.ts'
+import type { DecodedDraft, DraftCall, DraftedWrite, StoredArgument } from '../../database/draft-format/types.ts'
 import type { NewDraft } from '../outbox/outbox.ts'
 import { decodeArgument } from './arguments.ts'
 
@@ -23,25 +25,17 @@ export function parseBuiltIn(name: string): { readonly collection: string; reado
 /** Whether the drafts of this mutator change a document that is there (`record/bases.ts`). */
 export const hasBase = (name: string): boolean => ['put', 'update'].includes(parseBuiltIn(name)?.write ?? '')
 
-/** `Draft.args`: the argument without what the call has recorded. */
-export const asPassed = ({
-  names: _,
-  creators: __,
-  claim: ___,
-  parsing: ____,
-  input,
-  ...passed
-}: DraftedArgument): DraftedArgument =>
-  input === undefined ? passed : { ...passed, change: { ...passed.change, ...input } }
-
-/** A guest first sends this in place of a base. A host that needs it answers VERSION_MISMATCH. */
-export const baseOnRequest = true
+/** Undefined for a draft of another mutator. */
+export function decodeBuiltIn(mutator: string, argument: unknown): DecodedDraft | undefined {
+  const builtIn = parseBuiltIn(mutator)
+  return builtIn && decodeDraft(builtIn.write, argument)
+}
 
 export function builtInMutators(collections: readonly string[]) {
   return collections.flatMap(collection =>
     draftedWrites.map(write => {
       const mutator = (tx: Transaction, argument: unknown): Promise<unknown> =>
-        (tx.collections as Readonly<Record<string, DraftedWriter>>)[collection]!.drafted(write, argument)
+        (tx.collections as Readonly<Record<string, DraftedWriter>>)[collection]!.drafted(decodeDraft(write, argument))
       return [builtInName(collection, write), mutator] as const
     }),
   )
@@ -53,7 +47,7 @@ export function expectBuiltIn(tx: Transaction, { mutator, args }: NewDraft): voi
   if (builtIn === undefined) return
   try {
     const writers = tx.collections as Readonly<Record<string, DraftedWriter>>
-    writers[builtIn.collection]?.expectDraft(decodeArgument(args))
+    writers[builtIn.collection]?.expectDraft(decodeDraft(builtIn.write, decodeArgument(args)))
   } catch {
     // The draft reports its invalid argument when it runs.
   }
@@ -74,17 +68,18 @@ const refusedCalls = ['insertMany', 'putMany', 'updateMany', 'deleteMany'].map(c
  */
 export function draftCollections(
   collections: readonly string[],
-  argumentOf: (collection: string, write: DraftCall, given: readonly unknown[]) => DraftedArgument,
-  call: (mutator: string, argument: DraftedArgument) => object,
+  argumentOf: (collection: string, write: DraftCall, given: readonly unknown[]) => StoredArgument,
+  call: (mutator: string, argument: StoredArgument, decoded: DecodedDraft) => object,
 ): object {
   const callsOf = (collection: string) =>
     draftCalls.map(write => [
       write,
       (...given: readonly unknown[]) => {
         const argument = argumentOf(collection, write, given)
-        const draft = call(builtInName(collection, write === 'upsert' ? 'update' : write), argument)
-        const { document } = argument
-        return document === undefined ? draft : Object.assign(draft, { document })
+        const storedAs = write === 'upsert' ? 'update' : write
+        const decoded = decodeDraft(storedAs, argument)
+        const draft = call(builtInName(collection, storedAs), argument, decoded)
+        return 'document' in decoded ? Object.assign(draft, { document: decoded.document }) : draft
       },
     ])
   return Object.freeze(

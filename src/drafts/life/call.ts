@@ -9,18 +9,19 @@ import { captureContext, type InContext, inEmptyContext, outsideScope } from '..
 import { withDetails } from '../../base/error-details.ts'
 import { type ErrorCode, errorCodes, HarmonyError } from '../../base/errors.ts'
 import { invalid } from '../../core-ports/options.ts'
-import type { DraftedArgument, DraftTarget, Fields } from '../../database/collection-layer.ts'
-import { unpackOperators } from '../../database/drafted-operators.ts'
+import type { DraftTarget, Fields } from '../../database/collection-layer.ts'
+import { decodeDraft, passedArgument } from '../../database/draft-format/decode.ts'
+import type { DecodedDraft } from '../../database/draft-format/types.ts'
 import { Handle } from '../../database/handle.ts'
 import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import { decodeArgument, leavesOf } from '../format/arguments.ts'
-import { asPassed, hasBase, parseBuiltIn } from '../format/built-in.ts'
+import { hasBase, parseBuiltIn } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
 import { type Author, decodeAuthor } from '../outbox/author.ts'
 import type { NewDraft, StoredDraft } from '../outbox/outbox.ts'
 import { KeptDefaults, type Revisions } from './kept-defaults.ts'
 import { isDecided } from './machine.ts'
-import { type Inserted, type Prediction, predictionIn } from './predictions.ts'
+import { asPrediction, type Inserted, type Prediction } from './predictions.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 
 /**
@@ -35,7 +36,7 @@ export interface CallHost {
   isSendable?(call: Call): boolean
   /** Why a schema change forbids the draft of an app's mutator to run (D38). */
   outdatedBy?(call: Call): HarmonyError | undefined
-  targetIn?(mutator: string, argument: unknown): Target | undefined
+  targetIn?(mutator: string, decoded: DecodedDraft): Target | undefined
   editOf?(call: Call): DraftTarget | undefined
   idsShownBy?(call: Call): readonly ShownId[]
 }
@@ -71,6 +72,8 @@ export class Call extends Handle implements Draft, Life {
   // What its runs need.
   /** The argument, encoded. */
   readonly bytes: Uint8Array
+  /** The argument of a draft of `db.draft`. */
+  readonly decoded: DecodedDraft | undefined
   readonly defaults: KeptDefaults
   /** The async context in which the mutator runs. */
   readonly inContext: InContext
@@ -101,8 +104,6 @@ export class Call extends Handle implements Draft, Life {
   /** The sender has called its mutator, which has not returned yet. */
   isRunning = false
 
-  private readonly likelyCreators: readonly string[]
-  private readonly likelyPrediction: Prediction | undefined
   private readonly host: CallHost
   private leaves: ReadonlySet<unknown> | undefined
   private copy: Draft | undefined
@@ -119,16 +120,15 @@ export class Call extends Handle implements Draft, Life {
     this.id = id
     this.mutator = mutator
     this.isOwn = isOwn
-    this.isOfApp = parseBuiltIn(mutator) === undefined
-    const argument = this.argument()
-    const builtIn = !this.isOfApp && typeof argument === 'object' && (argument as DraftedArgument | null)
-    this.args = builtIn ? asPassed(unpackOperators(builtIn)) : argument
-    this.likelyCreators = builtIn ? (builtIn.creators ?? []) : []
-    this.likelyPrediction = builtIn ? predictionIn(builtIn) : undefined
+    const builtIn = parseBuiltIn(mutator)
+    this.isOfApp = builtIn === undefined
+    // The app may change `args`, so each gets a copy of its own.
+    this.args = this.isOfApp ? this.argument() : passedArgument(this.argument())
+    this.decoded = builtIn && decodeDraft(builtIn.write, this.argument())
     this.author = author && decodeAuthor(author)
     this.outdated = this.isOfApp && !isOwn ? host.outdatedBy?.(this) : undefined
     this.isSendable = host.isSendable?.(this) === true
-    this.target = host.targetIn?.(mutator, this.args)
+    this.target = this.decoded && host.targetIn?.(mutator, this.decoded)
     this.edit = host.editOf?.(this)
     this.base = isOwn && this.edit !== undefined && hasBase(mutator) ? 'reading' : 'recorded'
     this.inContext = isOwn ? outsideScope(captureContext) : inEmptyContext
@@ -162,11 +162,11 @@ export class Call extends Handle implements Draft, Life {
   }
 
   get creators(): readonly string[] {
-    return this.defaults.base.creators ?? this.likelyCreators
+    return this.defaults.base.creators ?? this.decoded?.creators ?? []
   }
 
   get prediction(): Prediction | undefined {
-    const prediction = this.likelyPrediction ?? predictionIn(this.defaults.base)
+    const prediction = asPrediction(this.decoded?.prediction) ?? asPrediction(this.defaults.base.claim)
     return prediction && this.creators.includes(prediction.creator) ? prediction : undefined
   }
 

@@ -4,7 +4,6 @@
  */
 
 import { isOperator } from '../../core-ports/encoding/operator.ts'
-import type { DraftedArgument } from '../../database/collection-layer.ts'
 import type { Call } from './call.ts'
 
 const isScalar = (value: unknown): boolean =>
@@ -20,12 +19,15 @@ const placesOf = (change: object): (string | undefined)[] =>
     return inner.length === 0 ? undefined : inner.map(place => place && step + place)
   })
 
+const placesSetBy = ({ decoded }: Call): (string | undefined)[] =>
+  decoded && 'change' in decoded ? placesOf({ ...decoded.change, ...decoded.input }).sort() : [undefined]
+
 /** True if `next` sets all that `former` sets, and no draft of any tab lies between the two. */
 export function overwrites(next: Call, former: Call): boolean {
   if (next.isDecided || former.isDecided || former.stored === undefined) return false
   if (next.stored?.serial !== former.stored.serial + 1) return false
   if (next.target?.write !== 'update' && next.target?.write !== 'upsert') return false
   if (next.target.write !== former.target?.write || next.target.name !== former.target.name) return false
-  const [places, before] = [next, former].map(({ args }) => placesOf((args as DraftedArgument).change!).sort())
+  const [places, before] = [next, former].map(placesSetBy)
   return !places!.includes(undefined) && JSON.stringify(places) === JSON.stringify(before)
 }

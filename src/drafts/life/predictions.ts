@@ -78,8 +78,8 @@ export function predictionOf(creator: string, document: DocumentRef, ofPreview: 
 }
 
 /** Undefined for anything but a prediction. A host gets it from a guest. */
-export function predictionIn(argument: unknown): Prediction | undefined {
-  const prediction = (argument as { readonly claim?: Prediction } | undefined)?.claim
+export function asPrediction(stored: unknown): Prediction | undefined {
+  const prediction = stored as Prediction | undefined
   const hasNumbers = [prediction?.checksum, prediction?.at, prediction?.count].every(one => typeof one === 'number')
   return hasNumbers && Array.isArray(prediction!.previewed) && prediction!.previewed.length <= previewedMax
     ? prediction

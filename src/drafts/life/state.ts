@@ -1,6 +1,7 @@
 /** The state of `machine.ts`, with one record for each draft, and its inputs and effects. */
 import type { Watermark } from '../../core-ports/serial-gaps.ts'
-import type { DocumentRef, DraftCall } from '../../database/collection-layer.ts'
+import type { DocumentRef } from '../../database/collection-layer.ts'
+import type { DraftCall } from '../../database/draft-format/types.ts'
 import type { Author } from '../outbox/author.ts'
 import type { StoredDraft } from '../outbox/outbox.ts'
 import { Ordered } from './ordered.ts'

@@ -18,7 +18,9 @@
 
 import { pause } from '../../core-ports/pause.ts'
 import type { Backend } from '../../core-ports/ports.ts'
-import type { DraftedArgument, Fields } from '../../database/collection-layer.ts'
+import type { Fields } from '../../database/collection-layer.ts'
+import { withBase } from '../../database/draft-format/encode.ts'
+import { type Base, type StoredArgument, writtenFields } from '../../database/draft-format/types.ts'
 import { decodeArgument } from '../format/arguments.ts'
 import { hasBase } from '../format/built-in.ts'
 import type { Call } from '../life/call.ts'
@@ -53,8 +55,8 @@ const storedWithinMs = local.timeoutMs + 200
 export const needsBase = (call: Call): boolean => call.edit?.needsBase === true
 
 /** The fields that a draft may write into its document. */
-const fieldsNamedBy = ({ target, args }: Call): FieldNames =>
-  target?.write === 'update' ? Object.keys((args as DraftedArgument).change ?? {}) : undefined
+const fieldsNamedBy = ({ target, decoded }: Call): FieldNames =>
+  decoded && target?.write === 'update' ? Object.keys(writtenFields(decoded)) : undefined
 
 /** The fields that these drafts may write into the document of a later update. True: any. */
 function fieldsWrittenBy(earlier: readonly Call[], { target }: Call): KeptBase['refused'] {
@@ -149,16 +151,17 @@ export class Bases {
   }
 
   /** The argument of a draft, for a receiver with a newer version. */
-  withBase(call: Call): object {
-    const { made, refused } = call.defaults.base
-    return { ...(decodeArgument(call.bytes) as object), base: this.baseOf(call), made, ...(refused && { refused }) }
+  withBase(call: Call, undecidedFields?: Base['undecidedFields']): StoredArgument {
+    const { made: outputs, refused: refusedFields } = call.defaults.base
+    const base = { document: this.baseOf(call), outputs, refusedFields, undecidedFields }
+    return withBase(decodeArgument(call.bytes), base)
   }
 
   /** As `withBase`, for a host, which may have refused drafts that are undecided here. */
-  forHost(call: Call): object {
+  forHost(call: Call): StoredArgument {
     const { all } = this.life.state.undecided
     const undecided = fieldsWrittenBy(all.slice(0, Math.max(0, all.indexOf(call))), call)
-    return { ...this.withBase(call), ...(undecided && { undecided }) }
+    return this.withBase(call, undecided)
   }
 
   /** Notes in later drafts which fields of their bases may come from this refused draft. */

@@ -16,7 +16,8 @@
  */
 
 import { partitionPoint } from '../../base/search.ts'
-import type { DraftedArgument } from '../../database/collection-layer.ts'
+import { withDependencies } from '../../database/draft-format/encode.ts'
+import type { StoredArgument } from '../../database/draft-format/types.ts'
 import { comparable } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
 import { decodeDefaults, type KeptBase } from '../life/kept-defaults.ts'
@@ -66,12 +67,11 @@ export class Creators {
   }
 
   /** Returns the argument of a new draft with the ids of its likely creators. */
-  withLikely(mutator: string, argument: DraftedArgument): DraftedArgument {
-    const target = this.documents.targetIn(mutator, argument)
+  withLikely(target: Target | undefined, argument: StoredArgument): StoredArgument {
     const creators = this.likely(target)
     if (creators.length === 0) return argument
     const [prediction] = creators.flatMap(creator => this.predictionOn(creator, target!) ?? [])
-    return { ...argument, creators: creators.map(({ id }) => id), ...(prediction && { claim: prediction }) }
+    return withDependencies(argument, { creators: creators.map(({ id }) => id), prediction })
   }
 
   /** The prediction for an edit (D30). An id that a schema has drawn needs none (D23). */

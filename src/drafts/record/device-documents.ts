@@ -2,13 +2,8 @@
 import { isHarmonyError } from '../../base/errors.ts'
 import { readOptions } from '../../core-ports/options.ts'
 import type { Backend } from '../../core-ports/ports.ts'
-import type {
-  CollectionLayer,
-  DocumentRef,
-  DraftDocuments,
-  DraftedArgument,
-  Fields,
-} from '../../database/collection-layer.ts'
+import type { CollectionLayer, DocumentRef, DraftDocuments, Fields } from '../../database/collection-layer.ts'
+import { type DecodedDraft, documentId } from '../../database/draft-format/types.ts'
 import { parseBuiltIn } from '../format/built-in.ts'
 import type { Target } from '../life/state.ts'
 
@@ -37,14 +32,14 @@ export class DeviceDocuments {
     return this.layer?.declared.find(({ name }) => name === collection)?.key
   }
 
-  /** Undefined unless it is a draft of `db.draft`. */
-  targetIn(mutator: string, argument: unknown): Target | undefined {
+  /** Undefined if this code lacks the collection. */
+  targetIn(mutator: string, draft: DecodedDraft): Target | undefined {
     const builtIn = parseBuiltIn(mutator)
     const key = builtIn && this.keyOf(builtIn.collection)
     if (builtIn === undefined || key === undefined) return undefined
-    const { document, orInsert, id = (document as Fields | undefined)?.[key] } = (argument ?? {}) as DraftedArgument
+    const id = documentId(draft, key)
     const { collection } = builtIn
-    const write = orInsert === undefined ? builtIn.write : 'upsert'
+    const write = draft.kind === 'malformed' ? draft.write : draft.kind
     return { collection, write, id, name: this.known.nameOf({ collection, id }) }
   }
 

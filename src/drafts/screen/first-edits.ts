@@ -1,9 +1,9 @@
 /** Finds the edits that a mutator makes before it waits for anything, for `optimistic-edits.ts`. */
 
 import type { Transaction } from '../../api/types.ts'
-import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
+import { isIdempotent, isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
 import type { DeclaredCollection, Fields } from '../../database/collection-layer.ts'
-import { unpackOperators } from '../../database/drafted-operators.ts'
+import type { DecodedDraft } from '../../database/draft-format/types.ts'
 import type { EditedCollection } from '../../database/equal-results.ts'
 import { byName } from '../format/by-name.ts'
 import type { AnyMutator } from '../send/sender.ts'
@@ -23,11 +23,8 @@ const never = (): Promise<never> => new Promise(() => {})
 const repeatable = (fields: object): Fields =>
   Object.fromEntries(
     Object.entries({ ...fields }).flatMap(([name, value]) => {
-      if (!isOperator(value)) return [[name, value]]
-      const { kind, operand } = value
-      return kind === 'increment'
-        ? []
-        : [[name, kind === 'patch' ? operatorOf(kind, repeatable(operand as object)) : value]]
+      if (!isOperator(value) || value.kind !== 'patch') return isIdempotent(value) ? [[name, value]] : []
+      return [[name, operatorOf('patch', repeatable(value.operand as object))]]
     }),
   )
 
@@ -54,10 +51,20 @@ export function firstEdits(
         Object.values(fields).some(isOperator) ? undefined : one.inserted({ ...fields, [key]: id }),
       )
     // The schema has run at the call (D10).
-    const drafted = (write: string, packed: Readonly<Record<string, Fields>>) => {
-      const { id, change, document, orInsert } = unpackOperators(packed)
-      if (document === undefined) return record(id, change, orInsert && (() => orInsert))
-      return record(document[key], write === 'put' ? document : undefined, () => document)
+    const drafted = (draft: DecodedDraft) => {
+      switch (draft.kind) {
+        case 'insert':
+          return record(draft.document[key], undefined, () => draft.document)
+        case 'put':
+          return record(draft.document[key], draft.document, () => draft.document)
+        case 'update':
+          return record(draft.id, draft.change)
+        case 'upsert':
+          return record(draft.id, draft.change, () => draft.orInsert)
+        case 'delete':
+        case 'malformed':
+          return never()
+      }
     }
     return [name, silent({ update, put, insert, upsert, drafted })]
   })

@@ -13,11 +13,13 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { missingData } from '../../core-ports/missing-data.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
-import { storesOperators, unpackOperators } from '../../database/drafted-operators.ts'
+import { withBase } from '../../database/draft-format/encode.ts'
+import type { DecodedDraft } from '../../database/draft-format/types.ts'
 import { decodeArgument, encodeArgument } from '../../drafts/format/arguments.ts'
-import { baseOnRequest, hasBase, parseBuiltIn } from '../../drafts/format/built-in.ts'
+import { decodeBuiltIn, hasBase, parseBuiltIn } from '../../drafts/format/built-in.ts'
 import { limitOf } from '../../drafts/format/refusal.ts'
 import type { Commit, Outcome } from '../../drafts/life/state.ts'
 import {
@@ -177,7 +179,7 @@ export class HostChannel implements DraftChannel {
     }
     if (core.isMerging) throw missingData()
     // Records and operators came with the same release.
-    if (!core.writes.takesRecords && hasBase(name) && storesOperators(decodeArgument(draft.args)))
+    if (!core.writes.takesRecords && hasBase(name) && needsOperators(decodeBuiltIn(name, decodeArgument(draft.args))))
       throw withoutOperators()
     const [{ args, offer }] = await Promise.all([this.argumentOf(delivery), batch.note()])
     const isBuiltIn = parseBuiltIn(name) !== undefined
@@ -240,17 +242,21 @@ export class HostChannel implements DraftChannel {
   }
 
   /** Only a host that has to migrate a draft gets its base. `offer`: the host may ask for it. */
-  private async argumentOf({ draft, withBase }: Delivery): Promise<{ args: Uint8Array; offer?: string }> {
-    if (withBase === undefined) return draft
-    const argument = decodeArgument(draft.args) as { readonly version?: number }
-    const offer = `${draft.mutator} ${unpackOperators(argument).version}`
-    if (!this.migrated.has(offer)) return { args: encodeArgument({ ...argument, base: baseOnRequest }), offer }
+  private async argumentOf({ draft, withBase: based }: Delivery): Promise<{ args: Uint8Array; offer?: string }> {
+    if (based === undefined) return draft
+    const argument = decodeArgument(draft.args)
+    const notedIn = (stored: unknown) => {
+      const decoded = decodeBuiltIn(draft.mutator, stored)
+      return decoded && 'notes' in decoded ? decoded : undefined
+    }
+    const offer = `${draft.mutator} ${notedIn(argument)?.version}`
+    if (!this.migrated.has(offer)) return { args: encodeArgument(withBase(argument, 'on request')), offer }
     try {
-      const based = (await withBase()) as object
-      const args = encodeArgument(based)
+      const whole = await based()
+      const args = encodeArgument(whole)
       // The host may ask again, for a base that follows no undecided draft.
       if (args.length + headBytesMax <= this.core.writes.messageBytes)
-        return 'undecided' in based ? { args, offer } : { args }
+        return notedIn(whole)?.base?.undecidedFields ? { args, offer } : { args }
     } catch (error) {
       if (!isHarmonyError(error, 'TOO_LARGE')) throw error
     }
@@ -303,3 +309,6 @@ function refusedFor({ code, message }: HarmonyError, mayBeDone: boolean): Outcom
   const reason = mayBeDone ? `${message}; this may have been done before` : message
   return { reason, cause: new HarmonyError(code, reason, { maybeCommitted: mayBeDone }), isOfOutbox: true }
 }
+
+const needsOperators = (draft: DecodedDraft | undefined): boolean =>
+  draft?.kind === 'upsert' || (draft?.kind === 'update' && Object.values(draft.change).some(isOperator))

@@ -3,26 +3,27 @@
  * `db.collections`. So the same rights, rules and limits decide about it.
  */
 
+import { assert } from '../../base/assert.ts'
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
 import type { Fields } from '../../collections/format/layout.ts'
 import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
-import { fieldOf, withoutFieldAt } from '../../collections/format/values.ts'
+import { withoutFieldAt } from '../../collections/format/values.ts'
 import { stepsStartAt } from '../../collections/migrations/steps.ts'
 import { missingIn } from '../../collections/revision/unknown-fields.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
 import { carriedOut, probed } from '../../collections/schema/validation.ts'
 import { formerOf } from '../../collections/write/write.ts'
+import { isIdempotent } from '../../core-ports/encoding/operator.ts'
 import { invalid, readDefaults } from '../../core-ports/options.ts'
 import { onlyOf } from '../../core-ports/own-row.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
-import type { DraftedWrite } from '../../database/collection-layer.ts'
-import { storesIncrement, unpackOperators } from '../../database/drafted-operators.ts'
+import { decodeDraft } from '../../database/draft-format/decode.ts'
+import type { DecodedDraft, DraftedWrite, WriteDraft } from '../../database/draft-format/types.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
-import { baseOnRequest } from '../../drafts/format/built-in.ts'
 import { codeOf, refusalOf, refusedBy } from '../../drafts/format/refusal.ts'
 import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import { ForGuest } from '../protocol/errors.ts'
@@ -54,13 +55,13 @@ export async function writeOfDraft(
   rights: ReadRights,
 ): Promise<{ readonly write: WriteRequest; readonly increments: boolean }> {
   const place = await placeOf(tx, documents, collection)
-  const argument = decodeArgument(request.args)
-  const { op, check } = await runDraft(tx, place, { write, argument }, rights)
+  const draft = decodeDraft(write, decodeArgument(request.args))
+  const { op, check } = await runDraft(tx, place, draft, rights)
   const { number, serial, startVersion } = request
   const [ops, checks] = [op === undefined ? [] : [op], [check]]
   return {
     write: { type: 'write', number, serial, startVersion, idempotencyKey: undefined, ops, checks, ranges: [] },
-    increments: write === 'update' && storesIncrement(argument),
+    increments: 'change' in draft && !Object.values(draft.change).every(isIdempotent),
   }
 }
 
@@ -84,47 +85,45 @@ export async function placeOf(
   return { definition, prefix }
 }
 
-interface Step {
-  readonly write: DraftedWrite
-  readonly argument: unknown
-  /** The result of the step before, in the same write. It has to be of the same document. */
-  readonly before?: CoreOp | undefined
-}
-
 export interface Ran {
   /** The row of the document, if that changes. */
   readonly op: CoreOp | undefined
   /** The row's version in the transaction. */
   readonly check: WriteCheck
-  /** The document before the step. A deletion does not read it. */
+  /** The document before the edit. A deletion does not read it. */
   readonly current: Fields | undefined
   readonly document: Fields | undefined
   /** As `Edit.change`. */
   readonly change: Fields | undefined
 }
 
-/** @throws As `writeOfDraft`. */
+/**
+ * @param before The result of the edit before, in the same write. It must be of the same document.
+ * @throws As `writeOfDraft`.
+ */
 export async function runDraft(
   tx: CoreTransaction,
   { definition, prefix }: Place,
-  { write, argument, before }: Step,
+  draft: DecodedDraft,
   rights: ReadRights,
+  before?: CoreOp,
 ): Promise<Ran> {
-  const edit = await (async () => draftedEdit(definition, write, argument))().catch(untilUpdated)
-  if (fieldOf(argument, 'base') === baseOnRequest && needsBase(definition, argument))
+  const edit = await (async () => draftedEdit(definition, draft))().catch(untilUpdated)
+  assert(draft.kind !== 'malformed', 'a malformed draft has no edit')
+  if ('notes' in draft && draft.hasBaseOnRequest && needsBase(definition, draft))
     throw new ForGuest(
       new HarmonyError('VERSION_MISMATCH', 'this host has a newer schema; send the draft with its base'),
     )
   const key = concatBytes(prefix, edit.id)
   if (before !== undefined && !equalBytes(before.key, key)) throw invalid('these edits are not of one document')
-  const refusal = write === 'insert' ? undefined : rights.refusesKey(key)
+  const refusal = draft.kind === 'insert' ? undefined : rights.refusesKey(key)
   if (refusal !== undefined) throw new ForGuest(refusal)
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
   // U12: a document that is forbidden to the guest counts as absent.
   const found = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
   const stored = before === undefined ? found : before.type === 'put' ? wholeOf(before.value) : undefined
   // Otherwise the delete of a document that was on the screen would commit without effect.
-  const deletesSeen = write === 'delete' && fieldOf(fieldOf(argument, 'names'), 'isBlind') !== true
+  const deletesSeen = draft.kind === 'delete' && !draft.isUnseen
   if (deletesSeen && stored === undefined && rights.documents?.hidesIn({ from: key, to: undefined }))
     throw new HarmonyError(
       'ABSENT',
@@ -132,13 +131,13 @@ export async function runDraft(
     )
   // Another host of the room was updated first. This schema would misjudge what it has migrated.
   if (stored !== undefined && schemaVersionOf(stored) > definition.version) throw olderThan('the room')
-  const current = stored && write !== 'delete' ? await formerOf(stored, definition, write === 'put') : undefined
+  const current =
+    stored && draft.kind !== 'delete' ? await formerOf(stored, definition, draft.kind === 'put') : undefined
   const decided = await (async () => edit.decide(current, stored))().catch(error => {
     // The guest sends the draft again when it knows the outcomes that its base depends on.
     throw isHarmonyError(error, 'VERSION_MISMATCH') ? new ForGuest(error) : error
   })
-  const mayHaveLeftovers =
-    decided !== undefined && current === undefined && crossesMigrateAndSteps(definition, argument)
+  const mayHaveLeftovers = decided !== undefined && current === undefined && crossesMigrateAndSteps(definition, draft)
   const document = mayHaveLeftovers ? await withoutLeftovers(definition, decided) : decided
   const op: CoreOp | undefined =
     document === undefined
@@ -147,8 +146,8 @@ export async function runDraft(
   return { op, check: { key, at: found?.timestamp() ?? timestamp(0) }, current, document, change: edit.change }
 }
 
-const crossesMigrateAndSteps = (definition: Definition, argument: unknown): boolean =>
-  definition.migrations.length > 0 && Number(fieldOf(unpackOperators(argument), 'version')) < stepsStartAt(definition)
+const crossesMigrateAndSteps = (definition: Definition, { version }: WriteDraft): boolean =>
+  definition.migrations.length > 0 && version !== undefined && version < stepsStartAt(definition)
 
 /**
  * Steps keep the former fields that a spread in `migrate` passes on, and K15 would refuse a new

@@ -29,6 +29,7 @@ import type { PackedEntries } from '../../core-ports/entries.ts'
 import { batchOpsMax } from '../../core-ports/limits.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
+import { decodeDraft } from '../../database/draft-format/decode.ts'
 import type { ReadSource } from '../../database/reader.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -94,25 +95,24 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
   const { collection, terms, steps, query } = intent
   const place = await placeOf(tx, documents, collection)
   if (terms !== termsOf(place.definition, query) || steps.length > guestResultsMax) throw declined()
-  const [first] = steps
-  const all =
-    query === undefined
-      ? steps
-      : (await selected(place, intent, run)).map(id => [first![0], { ...first![1], id }] as const)
+  const drafts = steps.map(([write, argument]) => {
+    if (!['put', 'update', 'delete'].includes(write)) throw declined()
+    return decodeDraft(write, argument)
+  })
+  const all = query === undefined ? drafts : (await selected(place, intent, run)).map(id => ({ ...drafts[0]!, id }))
   const ops: CoreOp[] = []
   const checks: WriteCheck[] = []
   let bytes = 0
-  for (const [write, argument] of all) {
-    if (!['put', 'update', 'delete'].includes(write)) throw declined()
+  for (const draft of all) {
     await pause()
     const before = query === undefined ? ops.at(-1) : undefined
-    const ran = await runDraft(tx, place, { write, argument, before }, rights)
+    const ran = await runDraft(tx, place, draft, rights, before)
     const { op, check } = ran
     bytes += op === undefined ? 0 : bytesOf(op)
     if (op === undefined || bytes > limits.messageBytes || hasFilledIn(place.definition, ran)) throw declined()
     ops.push(op)
     if (before === undefined) checks.push(check)
-    // The next step could hide that this one crosses a bound. The page sends the rest again.
+    // The next edit could hide that this one crosses a bound. The page sends the rest again.
     if (query === undefined && movesBounded(place.definition, ran)) break
   }
   // The schema of the host has the last word on the stored document.

@@ -4,7 +4,7 @@ import { keyText } from '../../base/key-map.ts'
 import { encodeId, prefixBytes } from '../../collections/format/layout.ts'
 import type { Insert } from '../../database/transaction/defaults.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { type Inserted, insertedOf, mayBeDisplaced, predictionIn } from '../../drafts/life/predictions.ts'
+import { asPrediction, type Inserted, insertedOf, mayBeDisplaced } from '../../drafts/life/predictions.ts'
 import { ForGuest } from '../protocol/errors.ts'
 import type { CallRequest } from '../protocol/requests.ts'
 import { isRow } from '../protocol/rows.ts'
@@ -46,7 +46,7 @@ export function watchInserts(
  */
 export async function assertPrediction(request: CallRequest, ledger: WriteLedger): Promise<void> {
   const creator = recordOf(request)?.creator
-  const prediction = creator === undefined ? undefined : predictionIn(recordOf(request))
+  const prediction = creator === undefined ? undefined : asPrediction(recordOf(request)?.claim)
   if (prediction !== undefined && mayBeDisplaced(prediction, await ledger.insertedBy(creator!)))
     throw new ForGuest(new HarmonyError('TIMEOUT', 'a mutator before this draft may have taken another id'))
 }

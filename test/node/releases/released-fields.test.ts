@@ -50,8 +50,8 @@ function findings({ collectionLayer }: Build, schema: unknown) {
       .fields()
       .join()
       .split(/(?:^|,)0,0,/)[0],
-    put: put.names,
-    update: update.names,
+    put: Reflect.get(put, 'names'),
+    update: Reflect.get(update, 'names'),
   }
 }
 

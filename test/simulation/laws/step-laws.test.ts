@@ -57,7 +57,7 @@ const mutations: readonly Mutation[] = [
     ],
   },
   {
-    file: 'src/collections/drafted/parsing.ts',
+    file: 'src/collections/drafted/schema-effects.ts',
     edits: [['else outputs.push(', `else if (!(${has('inputs count as outputs')})) outputs.push(`]],
   },
   {

@@ -82,12 +82,12 @@ const breaches: readonly Breach[] = [
     fault: 'a draft stores the result of its operators',
     likely: 'move-during-first-download.json',
     needs: ['operators', 'offline'],
-    file: 'src/collections/drafted/argument.ts',
+    file: 'src/collections/drafted/new-draft.ts',
     edits: [
       ['import { takenChange,', 'import { applied, takenChange,'],
       [
-        '= takenChange(definition, second)',
-        '= Object.fromEntries(Object.keys(second).map(one => [one, applied(definition, seen(first), second)[one]]))',
+        'changeIn(definition, passed),',
+        'Object.fromEntries(Object.keys(passed).map(one => [one, applied(definition, seen(), passed)[one]])),',
       ],
     ],
   },
@@ -99,8 +99,8 @@ const breaches: readonly Breach[] = [
     file: 'src/collections/drafted/edit.ts',
     edits: [
       [
-        '  const tagged = merged(',
-        'if (write === "update" && fields.likes) current = yield* awaited(editOf(fields, {}).decide(current)); const tagged = merged(',
+        '    // The call may have drawn a default',
+        'if (draft.kind === "update" && fields.likes) current = editOf(fields, {}).decide(current) //',
       ],
     ],
   },

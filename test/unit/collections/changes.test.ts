@@ -11,6 +11,7 @@ import { collectionLayer } from '../../../src/collections/layer.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { fieldsOf } from '../../../src/collections/schema/field-tree.ts'
 import { insertOf, updateOf } from '../../../src/collections/write/edits.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
 import { TransactionDefaults } from '../../../src/database/transaction/defaults.ts'
 import { decodeArgument, encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
@@ -91,7 +92,7 @@ const drafted = (schema: StandardSchemaV1, change: Row) =>
     encodeArgument(collectionLayer(rowsWith(schema)).draftedArgument('rows', 'update', ['a', change])),
   ) as Row
 const run = async (schema: StandardSchemaV1, argument: Row, stored: Row, version = 1) =>
-  (await draftedEdit(definitionOf(schema, version), 'update', argument)).decide(stored)
+  (await draftedEdit(definitionOf(schema, version), decodeDraft('update', argument))).decide(stored)
 
 type Update = (schema: StandardSchemaV1, stored: Row, change: Row) => Promise<unknown>
 const direct: Update = async (schema, stored, change) => updateOf(definitionOf(schema), 'a', change).decide(stored)
@@ -593,7 +594,9 @@ it('without migrate, an older arrayRemove of a whole element that is gone succee
   for (const list of [[], [{ name: 'b' }]]) {
     const argument = { ...drafted(schema, { list: arrayRemove({ name: 'a' }) }), base: { id: 'a', list } }
     const definition = { ...definitionOf(schema, 2), migrate: undefined }
-    expect(await (await draftedEdit(definition, 'update', argument)).decide({ id: 'a', list })).toEqual(argument.base)
+    expect(await (await draftedEdit(definition, decodeDraft('update', argument))).decide({ id: 'a', list })).toEqual(
+      argument.base,
+    )
   }
 })
 
@@ -703,7 +706,7 @@ describe('an older tab', () => {
     const schemaOf = (more = {}) => z.discriminatedUnion('kind', [variant('one'), variant('two', more)])
     const row = { id: 'a', kind: 'one' }
     const argument = collectionLayer(rowsWith(schemaOf({ b: z.string() }))).draftedArgument('rows', 'put', [row])
-    const edit = await draftedEdit(definitionOf(schemaOf()), 'put', argument)
+    const edit = await draftedEdit(definitionOf(schemaOf()), decodeDraft('put', argument))
     expect(await edit.decide({ id: 'a', kind: 'two', b: 'y' })).toEqual(row)
   })
 })

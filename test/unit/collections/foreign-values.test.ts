@@ -10,15 +10,18 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { z as z3 } from 'zod/v3'
 import { arrayRemove, arrayUnion, collection, openDatabase, patch } from '../../../platform/node/entry.ts'
-import { draftedArgument } from '../../../src/collections/drafted/argument.ts'
 import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
-import { stepOf } from '../../../src/collections/drafted/intended.ts'
+import { intendedEdit } from '../../../src/collections/drafted/intended.ts'
+import { newDraft } from '../../../src/collections/drafted/new-draft.ts'
 import { RecentDocuments } from '../../../src/collections/drafted/recent-documents.ts'
 import { encodeDocument } from '../../../src/collections/format/stored-document.ts'
 import { acceptedOutput } from '../../../src/collections/revision/revision.ts'
 import { type Definition, definitionsOf } from '../../../src/collections/schema/definitions.ts'
 import { carriedOut } from '../../../src/collections/schema/validation.ts'
 import { putOf, updateOf } from '../../../src/collections/write/edits.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
+import { encodeDraft } from '../../../src/database/draft-format/encode.ts'
+import { writtenFields } from '../../../src/database/draft-format/types.ts'
 
 type Row = Record<string, unknown>
 type Update = (definition: Definition, stored: Row, change: Row) => Promise<unknown>
@@ -29,8 +32,8 @@ const row = (field: unknown): Row => ({ id: 'a', field })
 
 const direct: Update = async (definition, stored, change) => updateOf(definition, 'a', change).decide(stored)
 const asDraft: Update = async (definition, stored, change) => {
-  const argument = draftedArgument(definition, 'update', ['a', change], new RecentDocuments())
-  return (await draftedEdit(definition, 'update', argument)).decide(stored)
+  const argument = encodeDraft(newDraft(definition, 'update', ['a', change], new RecentDocuments()))
+  return (await draftedEdit(definition, decodeDraft('update', argument))).decide(stored)
 }
 
 const label = z.enum(['home', 'work'])
@@ -115,9 +118,9 @@ describe.each(Object.entries(tasks))('K23 with %s', (_, schema) => {
   })
 
   it('does not leave such a put to a host, which would get only the fallbacks', async () => {
-    expect(stepOf(definition, await putOf(definition, renamed))).toBeUndefined()
+    expect(intendedEdit(definition, await putOf(definition, renamed))).toBeUndefined()
     const valid = { ...task, state: 'home', labels: [], flag: null, people: [] }
-    expect(stepOf(definition, await putOf(definition, valid))).toBeDefined()
+    expect(intendedEdit(definition, await putOf(definition, valid))).toBeDefined()
   })
 })
 
@@ -249,8 +252,8 @@ it.each([
   recent.remember('rows', 'a', () => encodeDocument(row(listOf(commit)), definition), 'commit')
   recent.remember('rows', 'a', () => encodeDocument(row(listOf(screen)), definition), 'screen')
   const [field, parsed] = [listOf(['away', 'away']), listOf(['away', 'away'], { done: false })]
-  expect(draftedArgument(definition, 'put', [row(field)], recent).document).toEqual(row(parsed))
-  expect(draftedArgument(definition, 'update', ['a', { field }], recent).change).toEqual({ field: parsed })
+  expect(writtenFields(newDraft(definition, 'put', [row(field)], recent))).toEqual(row(parsed))
+  expect(writtenFields(newDraft(definition, 'update', ['a', { field }], recent))).toEqual({ field: parsed })
 })
 
 describe('after a newer release has added an enum value', () => {

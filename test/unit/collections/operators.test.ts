@@ -16,6 +16,7 @@ import {
 import { draftedEdit } from '../../../src/collections/drafted/edit.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
 import { decodeArgument, encodeArgument } from '../../../src/drafts/format/arguments.ts'
 
 type Row = Record<string, unknown>
@@ -221,7 +222,7 @@ describe('a draft', () => {
       encodeArgument(collectionLayer(declare(schema))!.draftedArgument('rows', 'update', ['a', change])),
     ) as Row
   const run = async (schema: StandardSchemaV1, more: object, argument: Row, current: Row) =>
-    (await draftedEdit(definitionsOf(declare(schema, more))[0]!, 'update', argument)).decide(current)
+    (await draftedEdit(definitionsOf(declare(schema, more))[0]!, decodeDraft('update', argument))).decide(current)
 
   it('D10 has the ids of new elements', async () => {
     const schema = z.object({

@@ -3,7 +3,9 @@ import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { draftedEdit, needsBase } from '../../../src/collections/drafted/edit.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { packOperators } from '../../../src/database/drafted-operators.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
+import { encodeDraft } from '../../../src/database/draft-format/encode.ts'
+import { noNotes, type UpdateDraft } from '../../../src/database/draft-format/types.ts'
 import {
   arrayRemove,
   arrayUnion,
@@ -197,9 +199,13 @@ describe('D39 the argument of a release, or of a guest', () => {
   const schema = z.object({ id, price: z.number(), name: z.string().optional(), likes: z.number().optional() })
   const [definition] = definitionsOf(releaseOf(schema, convertField('price', convert), renameField('title', 'name')))
   const current = { id: 'a', price: 100 }
-  const update = (change: Row, more: Row = {}) => packOperators({ version: 1, id: 'a', change, ...more })
+  const update = (change: Row, more: Row = {}) => ({
+    ...encodeDraft({ kind: 'update', version: 1, id: 'a', change, notes: noNotes }),
+    names: undefined,
+    ...more,
+  })
   const run = async (argument: Row, write: 'put' | 'update' = 'update') =>
-    (await draftedEdit(definition!, write, argument)).decide(current)
+    (await draftedEdit(definition!, decodeDraft(write, argument))).decide(current)
 
   it('without a note or a base, it is renamed, but not converted', async () => {
     convert.mockClear()
@@ -222,7 +228,10 @@ describe('D39 the argument of a release, or of a guest', () => {
     const [union] = definitionsOf(releaseOf(z.discriminatedUnion('kind', variants), renameField('url', 'href')))
     const link = { id: 'a', kind: 'link', href: 'old' }
     const base = { id: 'a', kind: 'link', url: 'old' }
-    const edit = await draftedEdit(union!, 'update', update({ url: 'new' }, { names: { '[]': ['id'] }, base }))
+    const edit = await draftedEdit(
+      union!,
+      decodeDraft('update', update({ url: 'new' }, { names: { '[]': ['id'] }, base })),
+    )
     expect(await edit.decide(link)).toEqual({ ...link, href: 'new' })
   })
 
@@ -233,7 +242,11 @@ describe('D39 the argument of a release, or of a guest', () => {
 
   it('only a value without a note waits for its base', () => {
     const drafts = [update({ price: 3 }), update({ price: 3 }, { parsing: {} }), update({ likes: increment(1) })]
-    expect(drafts.map(one => needsBase(definition!, one))).toEqual([true, false, false])
+    expect(drafts.map(one => needsBase(definition!, decodeDraft('update', one) as UpdateDraft))).toEqual([
+      true,
+      false,
+      false,
+    ])
   })
 
   it('a damaged note is ignored, or refuses the draft with VALIDATION', async () => {

@@ -1,7 +1,9 @@
 /** `db.draft.NAME.upsert` on a device whose drafts wait. */
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { storesIncrement } from '../../../src/database/drafted-operators.ts'
+import { isIdempotent } from '../../../src/core-ports/encoding/operator.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
+import { writtenFields } from '../../../src/database/draft-format/types.ts'
 import { decodeArgument } from '../../../src/drafts/format/arguments.ts'
 import type { Outbox } from '../../../src/drafts/outbox/outbox.ts'
 import { arrayUnion, collection, type Draft, increment, patch, type Transaction } from '../../../src/index.ts'
@@ -104,7 +106,8 @@ it('D37 it is stored as an update above any schema, with each value once', async
   expect(plain!.mutator).toBe('draft.settings.update')
   expect(decodeArgument(plain!.args)).toMatchObject({ version: Number.MAX_SAFE_INTEGER - 1, schemaVersion: 1 })
   expect(plain!.args.length).toBeLessThan(2 * name.length)
-  expect([plain, counting].map(one => storesIncrement(decodeArgument(one!.args)))).toEqual([false, true])
+  const changes = [plain, counting].map(one => writtenFields(decodeDraft('update', decodeArgument(one!.args))))
+  expect(changes.map(change => !Object.values(change).every(isIdempotent))).toEqual([false, true])
   expect(draft.args).toMatchObject({ version: 1, id: 'a', change: { name }, orInsert: { id: 'a', name, visits: 0 } })
 })
 

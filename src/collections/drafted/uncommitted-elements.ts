@@ -5,10 +5,9 @@
  * So the call records the checksums of such operands. It adds that of the shown list without the
  * operands: a run that finds this list knows that the element is gone.
  */
-import { isOperator } from '../../core-ports/encoding/operator.ts'
-import { isArray } from '../../core-ports/options.ts'
+import { isOperator, operandsOf } from '../../core-ports/encoding/operator.ts'
 import type { PendingChanges } from '../../database/collection-layer.ts'
-import { operandsOf } from '../../database/drafted-operators.ts'
+import type { Notes } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
 import { valueAt } from '../format/values.ts'
 import type { Run } from '../revision/changed-document.ts'
@@ -16,7 +15,7 @@ import { digestOf } from '../schema/drawn-ids.ts'
 import { mapChange, ValueSet } from '../schema/operators.ts'
 
 /** @param pending As `PendingChanges`, for the document of this change. */
-export function previewedIn(
+export function uncommittedElementsIn(
   change: Fields,
   read: (source: 'screen' | 'commit') => Fields | undefined,
   pending: () => ReturnType<PendingChanges>,
@@ -39,9 +38,9 @@ export function previewedIn(
   return digests
 }
 
-/** @param previewed From `previewedIn`. A guest may send anything. */
-export function doubtBy(previewed: unknown, stored: Fields): NonNullable<Run['doubtOf']> {
-  const digests = new Set(isArray(previewed) ? previewed : [])
+/** Says why an operand of `arrayRemove` that this document lacks must refuse the draft. */
+export function doubtBy({ uncommittedElements }: Notes, stored: Fields): NonNullable<Run['doubtOf']> {
+  const digests = new Set(uncommittedElements)
   return place => {
     const mayHaveIt = digests.size > 0 && !digests.has(digestOf(valueAt(stored, place)))
     return operand => (mayHaveIt && digests.has(digestOf(operand)) ? doubt : undefined)

@@ -2,11 +2,10 @@
  * The defaults that a drafted update may need. A patch may create its object, and a new tag may
  * switch an object to another variant of its union. Only the stored document shows whether they do.
  *
- * So the author records its defaults for each such object, as a *filling* (`fillingsOf`). The peer
- * that executes the draft adds those that the stored document needs (`withFillings`).
+ * So the author records its defaults for each such object. The run adds those that it needs.
  */
 import { operatorOf } from '../../core-ports/encoding/operator.ts'
-import { isArray } from '../../core-ports/options.ts'
+import type { ObjectDefaults } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, valueAt } from '../format/values.ts'
 import { filledIn } from '../schema/defaults.ts'
@@ -17,16 +16,13 @@ import { parsersAt } from '../schema/parts.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { stableOutputs } from './output.ts'
 
-/** The defaults apply if the object at this place is new, or if its field `tag` changes. */
-type Filling = readonly [place: Place, defaults: Fields, tag?: string]
-
 /** @param seen The document as the page has it. */
-export function fillingsOf(
+export function objectDefaultsOf(
   definition: Definition,
   id: unknown,
   change: Fields,
   seen: () => Fields | undefined,
-): Filling[] {
+): ObjectDefaults[] {
   const tree = fieldsOf(definition)
   const known = merged({}, change)
   const whole = () => ({ ...merged(seen(), change), [definition.key]: id })
@@ -39,7 +35,7 @@ export function fillingsOf(
     return own.length === 0 ? undefined : Object.fromEntries(own.map(([[name], value]) => [name, value]))
   }
 
-  const fillings: Filling[] = []
+  const recorded: ObjectDefaults[] = []
   const visit = (fields: Fields, place: Place, variants = tree.root): void => {
     const fitting = tree.fitting(variants, fields)
     const tags = variants.length > 1 ? tree.tagsOf(variants).get(fitting[0]!) : undefined
@@ -47,33 +43,28 @@ export function fillingsOf(
     let defaults = place.length > 0 ? defaultsAt(place, applied(definition, {}, fields)) : undefined
     // The new variant may be valid only together with the fields that the object has already.
     if (tag !== undefined) defaults ??= defaultsAt(place, valueAt(whole(), place))
-    if (defaults !== undefined) fillings.push(tag === undefined ? [place, defaults] : [place, defaults, tag])
+    if (defaults !== undefined) recorded.push(tag === undefined ? [place, defaults] : [place, defaults, tag])
     for (const [name, value] of Object.entries(fields))
       if (isPatch(value)) visit(value.operand as Fields, [...place, name], tree.inside(fitting, name))
   }
   visit(change, [])
-  return fillings
+  return recorded
 }
 
-/**
- * The change with the defaults that it needs for this document.
- * @param filled From `fillingsOf`. A guest may send anything.
- */
-export function withFillings(
-  filled: unknown,
+/** The change with the defaults that it needs for this document. */
+export function withObjectDefaults(
+  recorded: readonly ObjectDefaults[],
   stored: Fields,
   change: Fields,
   isWanted: (place: Place, name: string) => boolean,
 ): Fields {
-  if (!isArray(filled)) return change
-  const textOf = (place: unknown) =>
-    isArray(place) && place.every(step => typeof step === 'string') && JSON.stringify(place)
-  const byPlace = new Map(filled.filter(isArray).map(one => [textOf(one[0]), one]))
+  if (recorded.length === 0) return change
+  const byPlace = new Map(recorded.map(one => [JSON.stringify(one[0]), one]))
   const visit = (fields: Fields, place: Place): Fields => {
-    const [, defaults, tag] = byPlace.get(textOf(place)) ?? []
+    const [, defaults = {}, tag] = byPlace.get(JSON.stringify(place)) ?? []
     const found = valueAt(stored, place)
-    const isNew = !isRecord(found) || (typeof tag === 'string' && fieldOf(found, tag) !== fields[tag])
-    const added = Object.entries(isNew && isRecord(defaults) ? defaults : {}).filter(
+    const isNew = !isRecord(found) || (tag !== undefined && fieldOf(found, tag) !== fields[tag])
+    const added = Object.entries(isNew ? defaults : {}).filter(
       ([name]) => (fieldOf(fields, name) ?? fieldOf(found, name)) === undefined && isWanted(place, name),
     )
     const passed = Object.entries(fields).map(([name, value]) => [

@@ -4,8 +4,10 @@
  * the call notes where the two differ.
  */
 import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { encodeSchemaEffects } from '../../database/draft-format/encode.ts'
+import type { SchemaEffects, WriteDraft } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
-import { encoded, fieldOf, isRecord, isSame, type Path } from '../format/values.ts'
+import { encoded, isSame, type Path } from '../format/values.ts'
 import { missingIn } from '../revision/unknown-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { mayFallBack } from '../schema/fallbacks.ts'
@@ -16,15 +18,6 @@ import type { Place } from '../schema/watched-fields.ts'
 import { defaultsAt } from './names.ts'
 import { filterFields } from './step-places.ts'
 
-export interface Parsing {
-  /** What the schema stores in place of a value of `change`. */
-  readonly outputs?: readonly (readonly [place: Place, value: unknown])[]
-  /** What the run leaves out: undeclared fields, and `undefined` for a field with a default. */
-  readonly ignored?: readonly Path[]
-  /** The fields that get a default if the change switches the document's variant. */
-  readonly entered?: readonly string[]
-}
-
 /** Only a later release needs the note, so a draft must not grow too large by it. */
 const bytesMax = 4096
 
@@ -32,11 +25,11 @@ const bytesMax = 4096
  * Undefined if the call cannot tell, as with an asynchronous schema. The draft's base then does.
  * @param agreed The outputs by the JSON text of their place, as `outputOf` has found them.
  */
-export function parsingOf(
+export function schemaEffectsOf(
   definition: Definition,
   change: Fields,
   agreed: ReadonlyMap<string, unknown>,
-): Parsing | undefined {
+): SchemaEffects | undefined {
   const [tree, known] = [fieldsOf(definition), merged({}, change)]
   const [outputs, ignored] = [[] as [Place, unknown][], [] as Path[]]
   let isKnown = true
@@ -57,13 +50,11 @@ export function parsingOf(
     else outputs.push([place, output])
   })
   if (!isKnown) return undefined
-  const entered = enteredBy(definition, known)
-  if (outputs.length + ignored.length + entered.length === 0) return {}
-  const parsing = { outputs, ignored, entered }
-  return (encoded(parsing)?.length ?? Number.POSITIVE_INFINITY) <= bytesMax ? parsing : undefined
+  const effects = { outputs, ignored, variantDefaults: variantDefaultsOf(definition, known) }
+  return (encoded(encodeSchemaEffects(effects))?.length ?? Number.POSITIVE_INFINITY) <= bytesMax ? effects : undefined
 }
 
-function enteredBy(definition: Definition, known: Fields): string[] {
+function variantDefaultsOf(definition: Definition, known: Fields): string[] {
   const tree = fieldsOf(definition)
   const fitting = tree.fitting(tree.root, known)
   if (fitting.length === tree.root.length) return []
@@ -73,9 +64,8 @@ function enteredBy(definition: Definition, known: Fields): string[] {
     .filter(name => defaultsAt(definition, known, [name]).includes(true))
 }
 
-/** The change as its author's schema stores it. A guest may send anything as `parsing`. */
-export function parsedBy(parsing: unknown, change: Fields): Fields {
-  const { outputs = [], ignored = [] } = parsing as Parsing
+/** The change as its author's schema stores it. */
+export function withSchemaEffects({ outputs, ignored }: SchemaEffects, change: Fields): Fields {
   const values = new Map(outputs.map(([place, value]) => [JSON.stringify(place), value]))
   const texts = new Set(ignored.map(path => JSON.stringify(path)))
   const kept = texts.size === 0 ? change : filterFields(change, path => !texts.has(JSON.stringify(path)))
@@ -91,8 +81,6 @@ export function fieldsWithValues(change: Fields): string[] {
   return [...names]
 }
 
-/** Whether a base, or the `made` beside it, can tell what the author's schema stores. */
-export function usesBase(argument: unknown): boolean {
-  const change = fieldOf(argument, 'change')
-  return fieldOf(argument, 'parsing') === undefined && isRecord(change) && fieldsWithValues(change).length > 0
-}
+/** Whether only a base can tell what the author's schema stores. */
+export const usesBase = (draft: WriteDraft): boolean =>
+  'change' in draft && draft.notes.schemaEffects === undefined && fieldsWithValues(draft.change).length > 0

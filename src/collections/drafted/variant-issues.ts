@@ -3,19 +3,16 @@
  * a union. So the call records which variants refuse a value, and the run looks up its own (D17).
  */
 import { isOperator } from '../../core-ports/encoding/operator.ts'
-import { isArray } from '../../core-ports/options.ts'
+import type { Notes, Variant, VariantIssue } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { mapChange, merged } from '../schema/operators.ts'
 import { invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
-import type { Variant } from './names.ts'
-
-type Refusal = readonly [tags: Variant[2], path: Path, message: string]
 
 /** @throws VALIDATION for a value of a union that every variant refuses. */
-export function refusalsOf(definition: Definition, change: Fields, variants: readonly Variant[]): Refusal[] {
+export function variantIssuesOf(definition: Definition, change: Fields, variants: readonly Variant[]): VariantIssue[] {
   const [tree, known] = [fieldsOf(definition), merged({}, change)]
   const issueIn = (document: Fields, path: Path, value: unknown) => {
     const issues = tree.schemasAt(path, document).map(schema => resultAtOnce(schema, copyOf(value))?.issues?.[0])
@@ -23,7 +20,7 @@ export function refusalsOf(definition: Definition, change: Fields, variants: rea
     if (tree.strips([], `${path[0]}`, document, 'some')) return undefined
     return { message: issues[0]!.message, path: [...path, ...issueOf(issues[0]!).path] }
   }
-  const found: Refusal[] = []
+  const found: VariantIssue[] = []
   mapChange(change, (passed, place) => {
     const own = variants.filter(([outer]) => isSame(outer, place.slice(0, -1))).map(([, , tags]) => tags)
     // The call has checked such a field whole. The result of another operator depends on the run.
@@ -43,15 +40,9 @@ export function refusalsOf(definition: Definition, change: Fields, variants: rea
   return found
 }
 
-/**
- * @param refused From `refusalsOf`. A guest may send anything.
- * @throws VALIDATION if the author's schema refuses a value in the variant of this document.
- */
-export function assertNotRefused({ name }: Definition, refused: unknown, document: Fields): void {
-  const isPath = (path: unknown): path is Path => isArray(path) && path.every(step => typeof step !== 'object')
-  const fits = (tag: unknown) =>
-    isArray(tag) && isPath(tag[0]) && isArray(tag[1]) && tag[1].includes(valueAt(document, tag[0]))
-  for (const [tags, path, message] of isArray(refused) ? refused.filter(isArray) : [])
-    if (isArray(tags) && tags.every(fits) && isPath(path) && typeof message === 'string')
+/** @throws VALIDATION if the author's schema refuses a value in the variant of this document. */
+export function assertVariantAccepts({ name }: Definition, { variantIssues }: Notes, document: Fields): void {
+  for (const [tags, path, message] of variantIssues)
+    if (tags.every(([place, values]) => values.includes(valueAt(document, place))))
       throw invalidDocument(name, [{ message, path }])
 }

@@ -1,0 +1,155 @@
+/**
+ * Reads the stored form of a draft of `db.draft` (`encode.ts`). A guest may send any value, so this
+ * never throws. A draft without a version or without its fields is `malformed`. A damaged entry of
+ * a note is left out: notes only shape the write, and the schema and the rules judge its result.
+ *
+ * No draft names its release. What an older one lacks is decoded like this:
+ *
+ *   release     lacks                   so
+ *   0.3         `names`                 `notes.names` is empty, and the run probes its own schema
+ *   up to 0.5   `variants` and `left`   `mayLackVariants`
+ *   up to 0.6   `parsing`               `notes.schemaEffects` is undefined, and steps need the base
+ */
+import { isPlainObject } from '../../core-ports/encoding/intrinsics.ts'
+import { isOperatorKind, operatorOf } from '../../core-ports/encoding/operator.ts'
+import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
+import { isArray } from '../../core-ports/options.ts'
+import {
+  type Base,
+  type DecodedDraft,
+  type DraftedWrite,
+  type Fields,
+  formatTags,
+  type Notes,
+  type ObjectDefaults,
+  type SchemaEffects,
+  type SchemaNames,
+} from './types.ts'
+
+export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraft {
+  const stored = untagged(fieldsIn(argument) ?? {})
+  const { version, id, document, change, orInsert, input, names, creators, claim } = stored
+  const dependencies = { creators: entriesIn(creators, isText), prediction: claim }
+  if (write === 'delete') {
+    const isUnseen = fieldsIn(names)?.['isBlind'] === true
+    return { kind: write, version: isVersion(version) ? version : undefined, id, isUnseen, ...dependencies }
+  }
+  const fields = write === 'update' ? change : document
+  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, ...dependencies }
+  if (write === 'insert') return { kind: write, version, document: fields, ...dependencies }
+  const noted = { version, ...decodeNotes(stored), ...decodeBase(stored), ...dependencies }
+  if (write === 'put') return { kind: write, document: fields, ...noted }
+  const update = { id, change: fields, input: fieldsIn(input), ...noted }
+  return isFields(orInsert) ? { kind: 'upsert', orInsert, ...update } : { kind: 'update', ...update }
+}
+
+/** `Draft.args`: what the caller has passed. A malformed or newer draft shows what it has. */
+export function passedArgument(argument: unknown): unknown {
+  if (!isFields(argument)) return argument
+  const { names: _, creators: __, claim: ___, parsing: ____, input, ...passed } = untagged(argument)
+  return isFields(input) ? { ...passed, change: { ...fieldsIn(passed['change']), ...input } } : passed
+}
+
+/** Restores the version, the operators and `orInsert`. If one is damaged, there is no `change`. */
+function untagged(stored: Fields): Fields {
+  const isUpsert = stored['version'] === formatTags.upsert
+  if (!(isUpsert || stored['version'] === formatTags.operators) || !isFields(stored['operators'])) return stored
+  const { schemaVersion, operators, change, orInsert, ...rest } = stored
+  const update = { ...rest, version: schemaVersion, change: withOperators(change, operators) }
+  if (!isUpsert) return update
+  if (!isFields(orInsert) || !isFields(change)) return { ...update, change: undefined }
+  const shared = new Map(Object.entries(change))
+  const fields = Object.entries(orInsert).map(([name, value]) => [name, value === undefined ? shared.get(name) : value])
+  return { ...update, orInsert: Object.fromEntries(fields) }
+}
+
+function withOperators(operands: unknown, operators: unknown): Fields | undefined {
+  if (!isFields(operands) || !isFields(operators)) return undefined
+  const fields = new Map(Object.entries(operands))
+  for (const [name, stored] of Object.entries(operators)) {
+    const kind = isOperatorKind(stored) ? stored : 'patch'
+    const operand = kind === 'patch' ? withOperators(fields.get(name), stored) : fields.get(name)
+    if (operand === undefined) return undefined
+    fields.set(name, operatorOf(kind, operand))
+  }
+  return Object.fromEntries(fields)
+}
+
+function decodeNotes({ names, parsing }: Fields) {
+  const { isBlind, left, defaulted, filled, refused, previewed, ...rawNames } = fieldsIn(names) ?? {}
+  const notes: Notes = {
+    names: decodeNames(rawNames),
+    isUnseen: Boolean(isBlind),
+    otherVariantFields: entriesIn(left, isOtherVariantFields),
+    fieldsWithDefault: entriesIn(defaulted, isText),
+    objectDefaults: entriesIn(filled, isObjectDefaults).map(
+      ([place, defaults, tag]): ObjectDefaults => (isText(tag) ? [place, defaults, tag] : [place, defaults]),
+    ),
+    variantIssues: entriesIn(refused, isVariantIssue),
+    uncommittedElements: entriesIn(previewed, isNumber),
+    schemaEffects: parsing === undefined ? undefined : decodeSchemaEffects(fieldsIn(parsing) ?? {}),
+  }
+  return { notes, rawNames, mayLackVariants: notes.names.variants === undefined && left === undefined }
+}
+
+function decodeNames({ variants, ...lists }: Fields): SchemaNames {
+  // Without one variant, the names of the others would count for its documents.
+  if (isArray(variants) && !listOf(isVariant)(variants)) return { variants: [] }
+  const places = Object.keys(lists).filter(isPlaceText)
+  const names = Object.fromEntries(places.map(text => [text, entriesIn(lists[text], isText)]))
+  return variants === undefined ? names : { ...names, variants: entriesIn(variants, isVariant) }
+}
+
+const decodeSchemaEffects = ({ outputs, ignored, entered }: Fields): SchemaEffects => ({
+  outputs: entriesIn(outputs, isOutput),
+  ignored: entriesIn(ignored, isPath),
+  variantDefaults: entriesIn(entered, isText),
+})
+
+function decodeBase({ base, made, refused, undecided }: Fields): { base: Base; hasBaseOnRequest: boolean } {
+  const doubted = (names: unknown) => (isArray(names) ? names.filter(isText) : names ? true : undefined)
+  const [document, outputs] = [fieldsIn(base), fieldsIn(made)]
+  return {
+    base: { document, outputs, refusedFields: doubted(refused), undecidedFields: doubted(undecided) },
+    hasBaseOnRequest: base === true,
+  }
+}
+
+type Guard<T> = (value: unknown) => value is T
+
+const isFields = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !isArray(value) && isPlainObject(value)
+const fieldsIn = (value: unknown): Fields | undefined => (isFields(value) ? value : undefined)
+const entriesIn = <T>(list: unknown, isEntry: Guard<T>): readonly T[] => (isArray(list) ? list.filter(isEntry) : [])
+
+/** Unlike `every`, `findIndex` visits the holes of a sparse array. */
+const listOf =
+  <T>(isEntry: Guard<T>, lengthMax = Number.POSITIVE_INFINITY) =>
+  (list: unknown): list is readonly T[] =>
+    isArray(list) && list.length <= lengthMax && list.findIndex(entry => !isEntry(entry)) === -1
+
+const tupleOf =
+  <T extends unknown[]>(...guards: { [I in keyof T]: Guard<T[I]> }) =>
+  (tuple: unknown): tuple is Readonly<T> =>
+    isArray(tuple) && guards.every((isPart, i) => isPart(tuple[i]))
+
+const isAny = (_: unknown): _ is unknown => true
+const isText = (value: unknown): value is string => typeof value === 'string'
+const isNumber = (value: unknown): value is number => typeof value === 'number'
+const isVersion = (value: unknown): value is number => isNumber(value) && Number.isInteger(value) && value >= 1
+const isPlace = listOf(isText, valueDepthMax)
+const isPath = listOf(part => isText(part) || isNumber(part), valueDepthMax)
+const isTags = listOf(tupleOf(isPlace, isArray))
+const isVariant = tupleOf(isPlace, listOf(isText), isTags)
+const isOtherVariantFields = tupleOf(isPlace, isText, listOf(isText), isAny)
+const isObjectDefaults = tupleOf(isPlace, isFields, isAny)
+const isVariantIssue = tupleOf(isTags, isPath, isText)
+const isOutput = tupleOf(isPlace, isAny)
+
+function isPlaceText(text: string): boolean {
+  try {
+    return text.startsWith('[') && isPlace(JSON.parse(text))
+  } catch {
+    return false
+  }
+}
