@@ -30,7 +30,9 @@ export interface DeclaredCollection {
 
 export type { Fields }
 
-/** The document that a call of `db.draft` writes. All fields here are of the draft's schema version. */
+/**
+ * The document that a call of `db.draft` writes. All fields here are of the draft's schema version.
+ */
 export interface DraftTarget {
   /** Equal for the drafts of one document and version. */
   readonly document: string

@@ -47,8 +47,8 @@ import type { PreviewHost } from './preview/preview.ts'
 import { Bases, needsBase } from './record/bases.ts'
 import { Creators } from './record/creators.ts'
 import { DeviceDocuments } from './record/device-documents.ts'
+import { SeenData } from './record/seen-data.ts'
 import { ShownIds } from './record/shown-ids.ts'
-import { Sights } from './record/sights.ts'
 import { firstEdits } from './screen/first-edits.ts'
 import type { ClientOfHost } from './screen/guest-screen.ts'
 import { Screen } from './screen/screen.ts'
@@ -100,7 +100,7 @@ export class DraftDriver implements SentDrafts {
   private readonly holdups: Holdups
   private readonly ids: ShownIds
   private readonly bases: Bases
-  readonly sights: Sights
+  readonly seenData: SeenData
   private readonly callHost: CallHost
   private readonly previewHost: PreviewHost
   private readonly timers = new Set<Cancel>()
@@ -165,7 +165,7 @@ export class DraftDriver implements SentDrafts {
       isTaken: document => !documents.hasCopy && documents.known.wasSeen(document),
       onPreview: call => this.creators.onPreview(call),
       authorCheckOf: call => this.authorCheckOf(call),
-      assertShowable: (...run) => this.sights.assertShowable(...run),
+      assertShowable: (...run) => this.seenData.assertShowable(...run),
       awaitsBase: call => this.bases.isAwaited(call),
       argumentOf: call => (needsBase(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
       saveDefaults,
@@ -175,9 +175,9 @@ export class DraftDriver implements SentDrafts {
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
     }
     this.bases = new Bases(this, core, this.previewHost, () => this.screen?.shown)
-    this.sights = new Sights(options, documents, this.previewHost, collections?.layoutOf)
-    this.sights.onStatus(this.sender.status)
-    this.sender.onStatus = status => this.sights.onStatus(status)
+    this.seenData = new SeenData(options, documents, this.previewHost, collections?.layoutOf)
+    this.seenData.onStatus(this.sender.status)
+    this.sender.onStatus = status => this.seenData.onStatus(status)
     const shownCreator = (document: string) => this.screen?.creatorOf(document)
     this.creators = new Creators(this, documents, { outbox, bases: this.bases, shownCreator, saveDefaults })
     const confirming = elsewhere?.confirmOwner?.()
@@ -277,8 +277,8 @@ export class DraftDriver implements SentDrafts {
     elsewhere?.assertOwner()
     const args = encodeArgument(argument)
     const madeFor = room === undefined || isOutboxShared ? this.sender.currentRoom : undefined
-    const sight = this.sights.of(target, this.screen?.displayedState)
-    const id = draftId(hexEncode(randomBytes(random, idBytes)), sight, madeFor)
+    const seen = this.seenData.of(target, this.screen?.displayedState)
+    const id = draftId(hexEncode(randomBytes(random, idBytes)), seen, madeFor)
     const call = new Call(this.callHost, this.signed({ id, mutator, args }), true)
     call.inner = innerCall(core)?.report()
     this.creators.describe(call, true)
@@ -396,7 +396,7 @@ export class DraftDriver implements SentDrafts {
     this.dispatch({ type: 'closed' })
     for (const cancel of this.timers) cancel()
     if (this.unread !== undefined) await this.unread
-    await Promise.all([this.creators.checks.settled, this.sights.checks.settled])
+    await Promise.all([this.creators.checks.settled, this.seenData.checks.settled])
     if (state.suspects.size > 0) await endsWithin(core.clock, closingMs, this.untilVetoed())
     await this.bases.settled
     await this.saved
@@ -488,7 +488,7 @@ export class DraftDriver implements SentDrafts {
     if (call.isOwn) this.store(call)
     if (call.base === 'reading') this.bases.record(call)
     if (call.creator === 'likely') this.creators.checks.add(call)
-    this.sights.onListed(call)
+    this.seenData.onListed(call)
     this.showAgain(call)
   }
 

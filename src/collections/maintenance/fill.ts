@@ -1,6 +1,6 @@
 /**
  * Fills an index that is `building`. Every writer maintains it already, so this goes through the
- * documents from before, some at a time. Each step checks the documents that it has read, so that
+ * documents from before, some at a time. Each batch checks the documents that it has read, so that
  * it never writes the entry of an outdated one. The last id is kept under the prefix of the index,
  * where another peer continues if this one goes away. Two builders at once do no harm: one has
  * conflicts.
@@ -19,7 +19,7 @@ import { storedFields } from '../format/stored-document.ts'
 import type { Background } from './background.ts'
 
 const documentsAtOnce = 200
-/** A step ends after the document that reaches this. */
+/** A batch ends after the document that reaches this. */
 const entriesAtOnce = 2000
 /** Another peer that builds an index shows progress within this time. */
 const progressMs = 3000
@@ -31,7 +31,7 @@ const progressMs = 3000
 type End = 'over' | 'postponed'
 type Ids = readonly [Uint8Array, Uint8Array]
 
-interface Step {
+interface Batch {
   readonly ops: readonly CoreOp[]
   readonly checks: readonly WriteCheck[]
   readonly duplicate?: Ids
@@ -59,25 +59,25 @@ export async function fill(
   for (let size = documentsAtOnce; ; ) {
     background.begin()
     const { name } = await core.snapshot(readDefaults)
-    const step = await nextStep(background, collection, index, inState(readDefaults, name), size).finally(() =>
+    const batch = await nextBatch(background, collection, index, inState(readDefaults, name), size).finally(() =>
       core.release(name),
     )
-    if (typeof step === 'string') return step
-    const isWritten = await background.write(step.ops, step.checks)
-    if (isWritten && step.duplicate !== undefined) return step.duplicate
+    if (typeof batch === 'string') return batch
+    const isWritten = await background.write(batch.ops, batch.checks)
+    if (isWritten && batch.duplicate !== undefined) return batch.duplicate
     // Documents that change all the time must not hold it up for ever.
     size = isWritten ? documentsAtOnce : Math.max(1, size >> 2)
   }
 }
 
 /** Plans the entries of the next documents. */
-async function nextStep(
+async function nextBatch(
   { core, catalogs }: Background,
   collection: StoredCollection,
   index: StoredIndex,
   options: CoreReadOptions,
   size: number,
-): Promise<Step | End> {
+): Promise<Batch | End> {
   const progressKey = prefixOf(index.number)
   const head = new EntryReader(await core.getMany([catalogKey, progressKey], options))
   head.next()

@@ -9,7 +9,7 @@ import { copyOf, fieldOf, isRecord, type Path } from '../format/values.ts'
 import { zodDefinition } from './field-types.ts'
 import { awaited, type Coroutine, carriedOut } from './validation.ts'
 
-type Step = Path[number]
+type Segment = Path[number]
 
 /** A fallback that has fired. */
 export interface Fallback {
@@ -24,7 +24,7 @@ type Route =
   | { readonly kind: 'falls back' }
   /** These schemas get the value, or what earlier steps of a pipe have made of it. */
   | { readonly kind: 'passes'; readonly to: readonly (readonly [schema: unknown, value: unknown])[] }
-  | { readonly kind: 'splits'; schemaOf(step: Step): unknown }
+  | { readonly kind: 'splits'; schemaOf(step: Segment): unknown }
 
 type Router = (schema: unknown, value: unknown) => Coroutine<Route>
 

@@ -36,7 +36,7 @@ import type { Background } from '../maintenance/background.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { distinctTotals, isBounded } from './declared.ts'
 import type { TotalsWriter } from './plan.ts'
-import { entryKeyOf, isSummable, noShare, type Share, shareOf, stepsOf, titleOf } from './shares.ts'
+import { entryKeyOf, isSummable, noShare, type Share, shareOf, sumChanges, titleOf } from './shares.ts'
 
 const documentsAtOnce = 200
 /** A step ends after the document that reaches this. */
@@ -231,7 +231,7 @@ export class TotalsKeeper implements TotalsWriter {
     } else ops.push({ type: 'put', key: progressKey, value: reached })
     const title = titleOf(collection.name, total.name)
     const shares = uncounted.map(({ share }) => share)
-    const additions = stepsOf(noShare, shares).map(step => ({ ...step, total: title }))
+    const additions = sumChanges(noShare, shares).map(change => ({ ...change, total: title }))
     if (await background.write(ops, checks, additions)) this.progress.set(total.number, keyText(reached))
   }
 }

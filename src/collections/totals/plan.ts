@@ -16,7 +16,7 @@ import { isComplete, type StoredCollection, totalIn } from '../format/catalog.ts
 import type { Fields } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { type DeclaredTotal, inForce, isBounded } from './declared.ts'
-import { entryKeyOf, noShare, type Step, shareOf, stepsOf, titleOfSum } from './shares.ts'
+import { entryKeyOf, noShare, type SumChange, shareOf, sumChanges, titleOfSum } from './shares.ts'
 
 /** What a writer that stores its writes knows of totals. Guests and previews have none. */
 export interface TotalsWriter {
@@ -85,7 +85,7 @@ export function planTotals(
     const before = isCounted ? shareOf(total, former) : noShare
     const after = shareOf(total, document)
     const { min, max } = isUsable ? bounds : { min: undefined, max: undefined }
-    for (const { key, delta } of stepsOf(before, [after])) {
+    for (const { key, delta } of sumChanges(before, [after])) {
       additions.push({ key, delta, min, max, total: titleOfSum(collection.name, bounds, key) })
       hasBound ||= isBounded(bounds)
     }
@@ -101,6 +101,6 @@ export function planTotals(
 function nearsBound(total: DeclaredTotal, { former, isOutdated, document }: DocumentChange): boolean {
   if (!isBounded(total)) return false
   const placed = { ...total, number: 0 }
-  const isTowards = ({ delta }: Step): boolean => (delta > 0 ? total.max : total.min) !== undefined
-  return isOutdated || stepsOf(shareOf(placed, former), [shareOf(placed, document)]).some(isTowards)
+  const isTowards = ({ delta }: SumChange): boolean => (delta > 0 ? total.max : total.min) !== undefined
+  return isOutdated || sumChanges(shareOf(placed, former), [shareOf(placed, document)]).some(isTowards)
 }

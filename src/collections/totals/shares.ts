@@ -106,21 +106,21 @@ export function titleOfSum(collection: string, total: DeclaredTotal, key: Uint8A
 export const plus = (a: Integer, b: Integer): Integer =>
   typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(a + b) ? a + b : BigInt(a) + BigInt(b)
 
-export interface Step {
+export interface SumChange {
   readonly key: Uint8Array
   readonly delta: Integer
 }
 
 /** How the sums change if these shares are taken out, and those put in. None is 0. */
-export function stepsOf(removed: Share, added: readonly Share[]): readonly Step[] {
-  const steps = new Map<string, Step>()
+export function sumChanges(removed: Share, added: readonly Share[]): readonly SumChange[] {
+  const changes = new Map<string, SumChange>()
   for (const { sums, amount } of [{ sums: removed.sums, amount: -removed.amount }, ...added]) {
     for (const key of sums) {
       const text = keyText(key)
-      steps.set(text, { key, delta: plus(steps.get(text)?.delta ?? 0, amount) })
+      changes.set(text, { key, delta: plus(changes.get(text)?.delta ?? 0, amount) })
     }
   }
-  return [...steps.values()].filter(({ delta }) => delta > 0 || delta < 0)
+  return [...changes.values()].filter(({ delta }) => delta > 0 || delta < 0)
 }
 
 /**

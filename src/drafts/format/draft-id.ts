@@ -13,21 +13,21 @@ const letterAt = 23
 const roomAt = 2 * idBytes
 
 /** What the user saw when a draft was made. */
-export interface Sight {
+export interface Seen {
   /** As `historyOf`. */
   readonly history: string
   readonly hasDocument: boolean
 }
 
-export function draftId(random: string, sight: Sight | undefined, room: number | undefined): string {
-  const mark = sight === undefined ? '' : (sight.hasDocument ? 's' : 'u') + sight.history
+export function draftId(random: string, seen: Seen | undefined, room: number | undefined): string {
+  const mark = seen === undefined ? '' : (seen.hasDocument ? 's' : 'u') + seen.history
   return random.slice(0, roomAt - mark.length) + mark + (room?.toString(16) ?? '')
 }
 
 /** Empty for a draft of a lone database, of a release up to 0.5, or of an outbox of one room. */
 export const roomDigitsOf = (id: string): string => id.slice(roomAt)
 
-export function sightOf(id: string): Sight | undefined {
+export function seenBy(id: string): Seen | undefined {
   const letter = id[letterAt]
   if (letter !== 's' && letter !== 'u') return undefined
   return { history: id.slice(letterAt + 1, roomAt), hasDocument: letter === 's' }

@@ -25,7 +25,7 @@ import type {
 import { opsOfAdditions } from '../../database/additions.ts'
 import { coveredBy, mergedEntries, mergedPage } from '../../database/transaction/merged-page.ts'
 import { byKey } from '../../raft-group/additions/addition.ts'
-import type { Steps } from './steps.ts'
+import type { Executions } from './executions.ts'
 import { digestOf, type ReadKey, Trace, valueAt } from './trace.ts'
 
 /** What transactions use of a core. */
@@ -56,7 +56,7 @@ export class DraftedState implements TransactionCore {
   readonly context: CoreContext = {}
   /** A mutator may lock and schedule, also a guest's: a peer will run it. */
   readonly isPeer = true
-  readonly writes: Pick<Steps, 'get' | 'within'>
+  readonly writes: Pick<Executions, 'get' | 'within'>
   /** Records the reads of the draft that runs. Those of live results are not recorded. */
   trace: Trace | undefined
   /** The number of pending reads of the committed rows. */

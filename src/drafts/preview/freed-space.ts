@@ -26,8 +26,8 @@ export async function holdsUpDeletion(id: string | undefined, core: Backend, hos
   if (later.every(call => writeOf(call) === 'insert' || writeOf(call) === 'delete')) return false
   const state = await core.snapshot(local)
   try {
-    const { steps } = await Preview.of(groundOf(core, state), calls, host)
-    for (const { call, ops } of steps.slice())
+    const { executions } = await Preview.of(groundOf(core, state), calls, host)
+    for (const { call, ops } of executions.slice())
       if (ids.has(call.id) && (await frees(ops, core, inState(local, state.name)))) return true
     return false
   } finally {

@@ -8,7 +8,7 @@ import { absent, displaced, hasFailed, withLostId } from '../life/machine.ts'
 import { insertedOf, isDisplaced } from '../life/predictions.ts'
 import type { Refusal, State } from '../life/state.ts'
 import type { DraftsElsewhere } from '../send/channel.ts'
-import type { Step, Steps } from './steps.ts'
+import type { Execution, Executions } from './executions.ts'
 
 export interface RecordingHost {
   readonly elsewhere: DraftsElsewhere | undefined
@@ -29,16 +29,16 @@ const failedCreator = (): Refusal => absent('the draft that creates its document
 
 /**
  * D24: why the draft's document is not the one that its user meant.
- * @param steps They overrule what a creator has noted, which may be from another preview.
+ * @param executions They overrule what a creator has noted, which may be from another preview.
  * @param former The result for an earlier run.
  */
 export function failureOfCreator(
   { creators, target, prediction }: Call,
-  steps: Steps,
+  executions: Executions,
   { state }: RecordingHost,
-  former?: Step['ofCreator'],
-): Step['ofCreator'] {
-  const runOf = (id: string) => steps.outcomeOf(id) ?? state.drafts.get(id)
+  former?: Execution['ofCreator'],
+): Execution['ofCreator'] {
+  const runOf = (id: string) => executions.outcomeOf(id) ?? state.drafts.get(id)
   if (prediction && isDisplaced(prediction, runOf(prediction.creator)?.inserted)) return displaced
   for (const id of creators) {
     const [creator, created] = [state.drafts.get(id), runOf(id)?.created]

@@ -21,7 +21,7 @@ import { hasPassed, type Watermark } from '../../core-ports/serial-gaps.ts'
 import type { AwaitedRuns } from '../../database/awaited-runs.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { sightOf } from '../format/draft-id.ts'
+import { seenBy } from '../format/draft-id.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
 import type { Revisions } from '../life/kept-defaults.ts'
@@ -31,8 +31,8 @@ import type { NewSerials } from '../outbox/new-serials.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
 import { type CommittedState, DraftedState, type TransactionCore, writtenBy } from './drafted-state.ts'
+import { type Execution, Executions } from './executions.ts'
 import { failureOfCreator, PreviewRun, type RecordingHost } from './preview-run.ts'
-import { type Step, Steps } from './steps.ts'
 import { type Lack, type ReadKey, Trace } from './trace.ts'
 
 export interface PreviewHost extends RecordingHost {
@@ -42,8 +42,8 @@ export interface PreviewHost extends RecordingHost {
   readonly newSerials: NewSerials
   readonly revisions: Revisions
   readonly mutators: ReadonlyMap<string, AnyMutator>
-  /** As `Sights.assertShowable`, for a draft that was made on other data than the preview's. */
-  assertShowable(tx: CoreTransaction, call: Call, earlier: Steps): Promise<void>
+  /** As `SeenData.assertShowable`, for a draft that was made on other data than the preview's. */
+  assertShowable(tx: CoreTransaction, call: Call, earlier: Executions): Promise<void>
   /** As `Bases.isAwaited`. */
   awaitsBase(call: Call): boolean
   /** Another object at each call, because a mutator may change it. */
@@ -81,14 +81,14 @@ const ofTheStore: readonly ErrorCode[] = ['SNAPSHOT_TOO_OLD', 'CLOSED', 'STORAGE
 /** A mutator that awaits only its transaction ends this soon after it. */
 const endMs = 500
 
-export type ShownCreator = Pick<Step, 'call' | 'inserted'>
+export type ShownCreator = Pick<Execution, 'call' | 'inserted'>
 
-const isCurrent = ({ call, era }: Step): boolean => call.defaults.era === era
+const isCurrent = ({ call, era }: Execution): boolean => call.defaults.era === era
 
 export class Preview {
   readonly ground: Ground
-  steps = new Steps()
-  /** The drafts of the steps. */
+  executions = new Executions()
+  /** The drafts of the executions. */
   calls: readonly Call[] = []
   /** Cover what the drafts have read. */
   ranges = new RangeSet([])
@@ -98,7 +98,9 @@ export class Preview {
   isBlocked = false
   isPartial = false
   private state: DraftedState
-  /** While `Revisions.count` has this value, all steps can be reused without a look at each. */
+  /**
+   * While `Revisions.count` has this value, all executions can be reused without a look at each.
+   */
   private revision: number | undefined
   /** Says which drafts are part of that state. Undefined: it was not read. */
   private executed: Watermark | undefined
@@ -107,7 +109,7 @@ export class Preview {
   private db: Pick<Database, 'transaction'> | undefined
 
   private constructor(ground: Ground) {
-    this.state = new DraftedState(ground, this.steps)
+    this.state = new DraftedState(ground, this.executions)
     this.ground = ground
   }
 
@@ -147,69 +149,71 @@ export class Preview {
     const gone = Math.max(0, former.calls.indexOf(waiting[0]!))
     const isContinued =
       (former.revision === host.revisions.count ||
-        former.steps.slice(gone).every(step => former.canReuse(step, host))) &&
+        former.executions.slice(gone).every(execution => former.canReuse(execution, host))) &&
       gone + commonStart(former.calls.slice(gone), waiting) === former.calls.length
     if (isSameBase && gone === 0) {
-      if (isContinued) preview.share(former, former.steps.without(0))
+      if (isContinued) preview.share(former, former.executions.without(0))
       else preview.takeSame(waiting, former, host)
     } else if (isContinued && committed !== undefined) await preview.rebase(former, gone, committed, host)
-    const { steps } = preview
-    const reused = steps.length
-    await preview.takeOthers(waiting.slice(reused), former.steps.slice(reused > 0 ? gone + reused : 0), host)
+    const { executions } = preview
+    const reused = executions.length
+    await preview.takeOthers(waiting.slice(reused), former.executions.slice(reused > 0 ? gone + reused : 0), host)
     await Promise.all(preview.saving)
-    preview.calls = preview.isPartial ? waiting.slice(0, steps.length) : waiting
+    preview.calls = preview.isPartial ? waiting.slice(0, executions.length) : waiting
     preview.cover(
-      steps.slice(reused).flatMap(({ trace }) => trace.ranges),
+      executions.slice(reused).flatMap(({ trace }) => trace.ranges),
       host,
     )
 
-    const unchecked = steps.slice(former.revision === host.revisions.count ? reused : 0)
+    const unchecked = executions.slice(former.revision === host.revisions.count ? reused : 0)
     if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, host, preview)
     const { count } = host.revisions
     for (const { call, refusal } of unchecked) call.foresee(refusal)
-    for (const call of early.filter(isExecuted).concat(waiting.slice(steps.length))) call.foresee(undefined)
-    if (unchecked.every(step => preview.canReuse(step, host))) preview.revision = host.revisions.count
+    for (const call of early.filter(isExecuted).concat(waiting.slice(executions.length))) call.foresee(undefined)
+    if (unchecked.every(execution => preview.canReuse(execution, host))) preview.revision = host.revisions.count
     if (count !== host.revisions.count) host.onForeseen()
     return preview
   }
 
   get lacks(): readonly Lack[] {
-    return this.steps.slice().flatMap(({ trace }) => trace.lacks)
+    return this.executions.slice().flatMap(({ trace }) => trace.lacks)
   }
 
   /** Whether a draft that is not committed may have created this document. */
   creates(document: string): boolean {
-    const creator = this.steps.creatorOf(document)?.call ?? this.steps.firstPutOf(document)
+    const creator = this.executions.creatorOf(document)?.call ?? this.executions.firstPutOf(document)
     return creator !== undefined && (!creator.isDecided || creator.state === 'refused')
   }
 
-  /** Whether the step holds here, provided that its reads do. */
-  private canReuse(step: Step, host: PreviewHost): boolean {
-    const { call, trace, ofCreator } = step
+  /** Whether the execution holds here, provided that its reads do. */
+  private canReuse(execution: Execution, host: PreviewHost): boolean {
+    const { call, trace, ofCreator } = execution
     return (
-      trace.reach !== 'none' && isCurrent(step) && ofCreator === failureOfCreator(call, this.steps, host, ofCreator)
+      trace.reach !== 'none' &&
+      isCurrent(execution) &&
+      ofCreator === failureOfCreator(call, this.executions, host, ofCreator)
     )
   }
 
-  /** Begins with a window on the steps of the former preview. */
-  private share(former: Preview, steps: Steps): void {
-    this.steps = steps
-    this.state = new DraftedState(this.ground, steps)
+  /** Begins with a window on the executions of the former preview. */
+  private share(former: Preview, executions: Executions): void {
+    this.executions = executions
+    this.state = new DraftedState(this.ground, executions)
     this.ranges = former.ranges
     this.lacking = former.lacking.slice()
     this.isBlocked = former.isBlocked
   }
 
   /**
-   * Shares all steps but the first ones, if this state has what those have written, and nothing
-   * else has changed for the rest. That is the usual result of committing the first drafts.
+   * Shares all executions but the first ones, if this state has what those have written, and
+   * nothing else has changed for the rest. That is the usual result of committing the first drafts.
    */
   private async rebase(former: Preview, gone: number, committed: readonly CoreOp[], host: PreviewHost): Promise<void> {
-    const rest = former.steps.without(gone)
+    const rest = former.executions.without(gone)
     if (former.isBlocked || rest.isWasteful) return
     const isRead = ({ key }: CoreOp): boolean => rest.mayRead(key, former.ranges)
     const expected = new KeyMap<ReadKey>()
-    for (const { ops } of former.steps.slice(0, gone))
+    for (const { ops } of former.executions.slice(0, gone))
       for (const op of ops.filter(isRead)) expected.set(op.key, { key: op.key, value: writtenBy(op), isStored: true })
     if (committed.some(op => isRead(op) && expected.get(op.key) === undefined)) return
     const reads = Object.assign(new Trace(), { keys: expected.values })
@@ -221,11 +225,11 @@ export class Preview {
     this.cover(confirmed.ranges, host)
   }
 
-  /** Takes over the first steps of a preview of the same state. */
+  /** Takes over the first executions of a preview of the same state. */
   private takeSame(calls: readonly Call[], former: Preview, host: PreviewHost): void {
-    for (const [i, step] of former.steps.slice().entries()) {
-      if (step.call !== calls[i] || !this.canReuse(step, host)) break
-      this.take(step)
+    for (const [i, execution] of former.executions.slice().entries()) {
+      if (execution.call !== calls[i] || !this.canReuse(execution, host)) break
+      this.take(execution)
       // The traces lack the ranges that `rebase` has added.
       this.ranges = former.ranges
     }
@@ -245,17 +249,17 @@ export class Preview {
     this.ranges = new RangeSet(sides.flatMap(side => new RangeSet(side).joined(rangesMax / 4).ranges))
   }
 
-  /** @param steps Of drafts that have run on other data, or after other drafts. */
-  private async takeOthers(calls: readonly Call[], steps: readonly Step[], host: PreviewHost): Promise<void> {
-    const repeatable = steps.filter(step => step.trace.reach === 'any state' && isCurrent(step))
-    const known = new Map(repeatable.map(step => [step.call, step]))
+  /** @param executions Of drafts that have run on other data, or after other drafts. */
+  private async takeOthers(calls: readonly Call[], executions: readonly Execution[], host: PreviewHost): Promise<void> {
+    const repeatable = executions.filter(execution => execution.trace.reach === 'any state' && isCurrent(execution))
+    const known = new Map(repeatable.map(execution => [execution.call, execution]))
     await this.state.prepare(calls.flatMap(call => known.get(call)?.trace ?? []))
     for (const call of calls) {
       this.isPartial = host.endsBefore?.(call) === true
       if (this.isPartial) return
-      const step = known.get(call)
-      const trace = step && this.canReuse(step, host) && (await this.state.repeat(step.trace))
-      this.take(step && trace ? { ...step, trace } : await this.run(call, host))
+      const execution = known.get(call)
+      const trace = execution && this.canReuse(execution, host) && (await this.state.repeat(execution.trace))
+      this.take(execution && trace ? { ...execution, trace } : await this.run(call, host))
     }
   }
 
@@ -264,18 +268,23 @@ export class Preview {
   }
 
   private isForeign({ id }: Call): boolean {
-    const seen = sightOf(id)?.history
+    const seen = seenBy(id)?.history
     return seen !== undefined && seen !== this.history
   }
 
-  private take(step: Step): void {
-    this.steps.push(step)
-    const { lacks, reach, assumed } = step.trace
-    if (lacks.length > 0) this.lacking.push(step.call)
+  private take(execution: Execution): void {
+    this.executions.push(execution)
+    const { lacks, reach, assumed } = execution.trace
+    if (lacks.length > 0) this.lacking.push(execution.call)
     this.isBlocked ||= lacks.length > 0 || reach === 'this state' || assumed.length > 0
   }
 
-  private async run(call: Call, host: PreviewHost, retries = 1, record = new PreviewRun(call, host)): Promise<Step> {
+  private async run(
+    call: Call,
+    host: PreviewHost,
+    retries = 1,
+    record = new PreviewRun(call, host),
+  ): Promise<Execution> {
     const { mutators, elsewhere } = host
     const mutator = call.codeIn(mutators)
     const trace = new Trace()
@@ -283,7 +292,7 @@ export class Preview {
     // The ids of a guest follow from the serial.
     if (elsewhere !== undefined) await call.added.catch(() => {})
     const { era } = call.defaults
-    let ofCreator = failureOfCreator(call, this.steps, host)
+    let ofCreator = failureOfCreator(call, this.executions, host)
     if (call.isHanging || host.awaitsBase(call)) trace.reach = 'none'
     if (mutator === undefined || trace.reach === 'none') return { call, trace, ops, era, ofCreator }
     let running: Promise<unknown> | undefined
@@ -305,11 +314,11 @@ export class Preview {
           running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
           await running
           // `begin` may have found another creator.
-          ofCreator = failureOfCreator(call, this.steps, host)
+          ofCreator = failureOfCreator(call, this.executions, host)
           failure = ofCreator?.(call.target!).cause
           if (failure !== undefined) throw failure
           if (own.defaults.author !== undefined) await own.defaults.author.assertMigrated()
-          if (this.isForeign(call)) await host.assertShowable(own, call, this.steps)
+          if (this.isForeign(call)) await host.assertShowable(own, call, this.executions)
         },
         // Another attempt would read the same state.
         { retries: 0, timeoutMs: runMs },

@@ -36,9 +36,9 @@ export async function basesIn(
   wanted: ReadonlySet<Call>,
   options: CoreReadOptions,
 ): Promise<Map<Call, PreviewedBase>> {
-  /** The base after this many steps. */
+  /** The base after this many executions. */
   async function baseOf(edit: DraftTarget, count: number, isReached: boolean): Promise<PreviewedBase> {
-    const writes = preview.steps.first(count)
+    const writes = preview.executions.first(count)
     const state = new DraftedState(preview.ground, writes)
     let key!: Uint8Array
     // The last key that is read is that of the document.

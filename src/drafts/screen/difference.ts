@@ -4,8 +4,8 @@ import { KeyMap } from '../../base/key-map.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
+import type { Executions } from '../preview/executions.ts'
 import type { Ground } from '../preview/preview.ts'
-import type { Steps } from '../preview/steps.ts'
 import { valueAt } from '../preview/trace.ts'
 import type { KnownRows } from './known-rows.ts'
 
@@ -13,8 +13,8 @@ const local = readOptions({ consistency: 'local' })
 
 /** @param known Only for a guest. Its draft may have written a key that is closed to it. */
 export async function difference(
-  before: Steps | undefined,
-  after: Steps,
+  before: Executions | undefined,
+  after: Executions,
   { below, snapshot }: Ground,
   known: KnownRows | undefined,
 ): Promise<readonly CoreOp[]> {

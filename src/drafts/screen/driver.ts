@@ -312,10 +312,10 @@ export class Driver {
     const endsBefore = this.slices.begin(this.state, drafts)
     const sinceLatest = former === this.latest ? committed : undefined
     const preview = await this.preview(ground, isMarked ? drafts : [], endsBefore, sinceLatest)
-    const { calls, steps: writes, ranges, isPartial } = preview
-    this.slices.end(writes.changedSince(former?.steps).map(({ call }) => call))
+    const { calls, executions: writes, ranges, isPartial } = preview
+    this.slices.end(writes.changedSince(former?.executions).map(({ call }) => call))
     const tookMs = clock.now() - startMs
-    const changes = await difference(former?.steps, writes, ground, base.known)
+    const changes = await difference(former?.executions, writes, ground, base.known)
     const isBlocked = isMarked ? preview.isBlocked : drafts.length > 0
     const frame = { drafts: calls, writes, reads: ranges, isBlocked, isPartial, preview, sequence, draftChanges }
     // An insert is shown while the guest asks whether its id is free.
@@ -337,8 +337,8 @@ export class Driver {
     for (let round = 0; ; round++) {
       const preview = await this.preview(this.groundOf(head), drafts)
       loader.assertHeld()
-      const { lacks, steps } = preview
-      if (lacks.length === 0 || round === roundsMax) return { known: head.known!, writes: steps, loader }
+      const { lacks, executions } = preview
+      if (lacks.length === 0 || round === roundsMax) return { known: head.known!, writes: executions, loader }
       await loader.forDrafts(lacks)
     }
   }

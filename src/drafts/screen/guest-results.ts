@@ -7,7 +7,7 @@ import type { CoreSnapshot } from '../../core-ports/ports.ts'
 import type { FramedPage } from '../../database/live-query-registry.ts'
 import type { LiveQuery, LiveResult } from '../../database/live-result.ts'
 import type { Below } from '../preview/drafted-state.ts'
-import type { Steps } from '../preview/steps.ts'
+import type { Executions } from '../preview/executions.ts'
 import { expired } from './expired.ts'
 import { ResultReads } from './known-reads.ts'
 import type { KnownRows } from './known-rows.ts'
@@ -17,7 +17,7 @@ import type { LoadScope, Want } from './machine.ts'
 /** The known rows under the writes of drafts. */
 export interface View {
   readonly known: KnownRows
-  readonly writes: Steps
+  readonly writes: Executions
   /** Undefined while no snapshot of their version is pinned. */
   readonly loader: Loader | undefined
 }
@@ -28,7 +28,7 @@ export interface ResultsHost {
   /** The newest version that the app has seen. */
   seen(): number
   /** Lets the query read these rows and writes. Resolves as `LiveQuery.read`. */
-  read(query: LiveQuery, below: Below, writes: Steps, isPartial?: CoreSnapshot['isPartial']): Promise<boolean>
+  read(query: LiveQuery, below: Below, writes: Executions, isPartial?: CoreSnapshot['isPartial']): Promise<boolean>
 }
 
 interface Lacking {

@@ -29,8 +29,8 @@ import { systemRows } from '../../raft-group/system-rows.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import type { Call } from '../life/call.ts'
 import { type Below, DraftedState } from '../preview/drafted-state.ts'
+import type { Executions } from '../preview/executions.ts'
 import { groundOf, type Preview, type PreviewHost, type ShownCreator } from '../preview/preview.ts'
-import type { Steps } from '../preview/steps.ts'
 import { Driver, type PageEffect, type PageSide } from './driver.ts'
 import { expired } from './expired.ts'
 import type { GuestResults, View } from './guest-results.ts'
@@ -105,9 +105,9 @@ export class Screen implements Data, Frames, PageSide {
 
   /** The draft whose change a value shows, as it was read from a live result. */
   authorOf(value: unknown): Call | undefined {
-    if (!this.shown?.steps.hasWrites) return undefined
+    if (!this.shown?.executions.hasWrites) return undefined
     try {
-      return this.shown.steps.authorOf(encodeValue(originOf(value)))
+      return this.shown.executions.authorOf(encodeValue(originOf(value)))
     } catch {
       return undefined // It cannot have been stored.
     }
@@ -115,11 +115,11 @@ export class Screen implements Data, Frames, PageSide {
 
   /** The draft without which the user would not see this document. */
   creatorOf(document: string): ShownCreator | undefined {
-    return this.displayed?.steps.creatorOf(document)
+    return this.displayed?.executions.creatorOf(document)
   }
 
   get mayShowDrafts(): boolean {
-    return [this.shown, this.driver.state.frame?.value.preview].some(one => one?.steps.hasWrites)
+    return [this.shown, this.driver.state.frame?.value.preview].some(one => one?.executions.hasWrites)
   }
 
   /** Whether the page, if it reads this document now, may get one that a preview has created. */
@@ -144,7 +144,7 @@ export class Screen implements Data, Frames, PageSide {
   }
 
   peek(key: Uint8Array) {
-    return this.shown?.steps.get(key) === undefined ? this.core.peek(key) : undefined
+    return this.shown?.executions.get(key) === undefined ? this.core.peek(key) : undefined
   }
 
   snapshot(): Promise<CoreSnapshot> {
@@ -190,7 +190,7 @@ export class Screen implements Data, Frames, PageSide {
     if (frame === undefined) return false
     if (base.known === undefined) return query.read(snapshot)
     const loader = replacement === undefined ? this.driver.loader : undefined
-    const view: View = { known: base.known, writes: frame.value.preview.steps, loader }
+    const view: View = { known: base.known, writes: frame.value.preview.executions, loader }
     this.results ??= new this.guest!.GuestResults({
       page: this.page!,
       isOnline: () => this.driver.state.origin.guest?.connection !== undefined,
@@ -251,8 +251,11 @@ export class Screen implements Data, Frames, PageSide {
     if (base.known !== undefined || !('snapshot' in pin)) return this.knownSnapshot()
     const { snapshot } = pin
     this.grantedState = snapshot.name
-    const { steps } = frame!.value.preview
-    this.readers.set(snapshot.name, steps.hasWrites ? new DraftedState(groundOf(core, snapshot), steps) : core)
+    const { executions } = frame!.value.preview
+    this.readers.set(
+      snapshot.name,
+      executions.hasWrites ? new DraftedState(groundOf(core, snapshot), executions) : core,
+    )
     return snapshot
   }
 
@@ -263,7 +266,7 @@ export class Screen implements Data, Frames, PageSide {
     return { name: `${history}.known${++this.names}`, version: versionOf((version ?? 0) as never) }
   }
 
-  private readKnown(query: LiveQuery, below: Below, writes: Steps, isPartial = () => false): Promise<boolean> {
+  private readKnown(query: LiveQuery, below: Below, writes: Executions, isPartial = () => false): Promise<boolean> {
     const snapshot = { ...this.knownSnapshot(), isPartial }
     const { core, readers } = this
     readers.set(snapshot.name, writes.hasWrites ? new DraftedState({ core, below, snapshot }, writes) : below)

@@ -3,7 +3,7 @@
  * that merely has the same id.
  *
  * D40  A draft is refused if it edits or deletes a document that `discard-local` has dropped for an
- *      unrelated database. `../record/sights.ts` marks it while the document is still there.
+ *      unrelated database. `../record/seen-data.ts` marks it while the document is still there.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
@@ -14,7 +14,7 @@ import { rawRows } from '../../core-ports/own-row.ts'
 import type { StatusSnapshot } from '../../core-ports/ports.ts'
 import type { DonePart } from '../../database/transaction/across-spaces.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { roomDigitsOf, sightOf } from '../format/draft-id.ts'
+import { roomDigitsOf, seenBy } from '../format/draft-id.ts'
 import type { Call } from '../life/call.ts'
 
 const keysAtOnce = 1000
@@ -30,14 +30,14 @@ type IsDrafted = (space: string, key: Uint8Array) => boolean
  * of release 0.6 tells only its room.
  */
 export function isOfOtherData({ id }: Call, status: StatusSnapshot): boolean {
-  const [sight, room] = [sightOf(id), roomDigitsOf(id)]
+  const [seen, room] = [seenBy(id), roomDigitsOf(id)]
   const { clusterId } = status.cluster
-  if (sight !== undefined) return sight.history !== historyIn(clusterId) && !clusterId.endsWith(sight.history)
+  if (seen !== undefined) return seen.history !== historyIn(clusterId) && !clusterId.endsWith(seen.history)
   return room !== '' && room !== status.draftRooms?.current?.toString(16)
 }
 
 export function isOfDropped({ id }: Call, { draftData }: StatusSnapshot): boolean {
-  const history = sightOf(id)?.history
+  const history = seenBy(id)?.history
   return draftData?.dropped.some(cluster => historyIn(cluster) === history) === true
 }
 
@@ -62,7 +62,7 @@ export async function runChecked(
   isDrafted: IsDrafted,
 ) {
   const isOnDropped = isOfDropped(call, run.status)
-  if (isOnDropped && (sightOf(call.id)!.hasDocument || call.defaults.base.isOnStored)) throw dropped()
+  if (isOnDropped && (seenBy(call.id)!.hasDocument || call.defaults.base.isOnStored)) throw dropped()
   await run.write()
   await assertNoVerdict(tx, run.status, run.checked)
   // A screen shows dropped data for a moment longer, and a mutator of that time has never run on

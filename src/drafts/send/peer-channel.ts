@@ -33,7 +33,7 @@ import { hangs } from './hanging.ts'
 import { isOfOtherData } from './own-data.ts'
 import { assertOwnRoom } from './own-room.ts'
 import type { SentDrafts } from './pipeline.ts'
-import { TotalSteps } from './total-steps.ts'
+import { TotalChanges } from './total-changes.ts'
 
 /** A transaction takes no further draft once it reaches one of these, far below its own limits. */
 const batchMax = { drafts: 512, bytes: 512 * 1024, keys: 4000, ms: 200 } as const
@@ -51,7 +51,7 @@ interface PeerOptions {
   readonly core: Pick<Backend, 'clock' | 'statusSnapshot'> & Uploading
   readonly outbox: Pick<Outbox, 'assertTurn'>
   readonly mutators: ReadonlyMap<string, (tx: Transaction, args: unknown) => unknown>
-  readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf' | 'sights'>
+  readonly life: Pick<SentDrafts, 'state' | 'argumentOf' | 'authorCheckOf' | 'seenData'>
 }
 
 /** One run of the function of a transaction. */
@@ -174,7 +174,7 @@ export class PeerChannel implements DraftChannel {
     // The list of drafts waits for live results, so the next batch need not.
     tx.awaitsLiveResults = false
     if (deliveries.length > 1) for (const { draft } of deliveries) expectBuiltIn(tx, draft)
-    const totals = new TotalSteps(tx)
+    const totals = new TotalChanges(tx)
     const endMs = core.clock.now() + batchMax.ms
     const checked = new Set<object>()
     for (const delivery of deliveries) {
@@ -186,9 +186,10 @@ export class PeerChannel implements DraftChannel {
       // D30: the outcomes of the drafts so far refuse it.
       if (creator && isDisplaced(prediction, attempt.inserted.get(creator.serial))) break
       const write = () => inContext(() => inScope(tx.body, () => this.run(attempt, draft)))
-      if (isOfOtherData(call, status)) await this.options.life.sights.runForSender(tx, call, { status, checked, write })
+      if (isOfOtherData(call, status))
+        await this.options.life.seenData.runForSender(tx, call, { status, checked, write })
       else await write()
-      totals.endStep()
+      totals.endDraft()
       attempt.count++
       if (tx.isAcross || tx.writes.size > batchMax.keys || core.clock.now() > endMs) break
     }

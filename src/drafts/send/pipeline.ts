@@ -30,7 +30,7 @@ import type { ForeignRun } from './own-data.ts'
 
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {
-  readonly sights: { runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> }
+  readonly seenData: { runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> }
   /** Called with the next drafts. Another tab may not have announced them, or their defaults. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */

@@ -9,7 +9,7 @@ import type { StoredCollection } from '../../collections/format/catalog.ts'
 import { CatalogMemory } from '../../collections/format/known-catalog.ts'
 import { catalogKey, entryKeys, prefixBytes, rowsOf } from '../../collections/format/layout.ts'
 import { storedFields } from '../../collections/format/stored-document.ts'
-import { entryKeyOf, noShare, type Share, shareOf, stepsOf } from '../../collections/totals/shares.ts'
+import { entryKeyOf, noShare, type Share, shareOf, sumChanges } from '../../collections/totals/shares.ts'
 import { loadTextRules } from '../../collections/words/loaded.ts'
 import { EntryReader } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
@@ -56,7 +56,7 @@ export async function deletionOf(core: Store, unchanged: readonly WriteCheck[]):
     }
   }
   // No bound applies, because the document has left already.
-  const additions = stepsOf(noShare, shares).map(({ key, delta }) => ({
+  const additions = sumChanges(noShare, shares).map(({ key, delta }) => ({
     key,
     delta: -delta,
     total: 'a total of this device',

@@ -18,7 +18,7 @@ import { missingIn } from '../../collections/revision/unknown-fields.ts'
 import type { Definition } from '../../collections/schema/definitions.ts'
 import { applied } from '../../collections/schema/operators.ts'
 import { isBounded } from '../../collections/totals/declared.ts'
-import { shareOf, stepsOf } from '../../collections/totals/shares.ts'
+import { shareOf, sumChanges } from '../../collections/totals/shares.ts'
 import { matchesIn, type QueryWrite } from '../../collections/write/by-query/query-write.ts'
 import { strictQuery } from '../../collections/write/by-query/strict-query.ts'
 import { type Intent, type Matches, termsOf } from '../../collections/write/intent.ts'
@@ -134,7 +134,7 @@ function hasFilledIn(definition: Definition, { current, change, document }: Ran)
 function movesBounded({ declaredTotals = [] }: Definition, { current, document }: Ran): boolean {
   return declaredTotals.filter(isBounded).some(total => {
     const placed = { ...total, number: 0 }
-    return document === undefined || stepsOf(shareOf(placed, current), [shareOf(placed, document)]).length > 0
+    return document === undefined || sumChanges(shareOf(placed, current), [shareOf(placed, document)]).length > 0
   })
 }
 

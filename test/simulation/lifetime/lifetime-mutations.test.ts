@@ -206,7 +206,7 @@ const breaches: readonly Breach[] = [
     likely: 'edits-during-discard.json',
     needs: ['newcomer'],
     file: 'src/drafts/send/own-data.ts',
-    edits: [['sightOf(call.id)!.hasDocument || call.defaults.base.isOnStored', 'false']],
+    edits: [['seenBy(call.id)!.hasDocument || call.defaults.base.isOnStored', 'false']],
   },
 ]
 

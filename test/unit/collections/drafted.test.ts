@@ -11,6 +11,7 @@ import { RecentDocuments } from '../../../src/collections/drafted/recent-documen
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
 import { valueBytesMax } from '../../../src/core-ports/limits.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
 import type { LiveResult } from '../../../src/database/live-result.ts'
 import { encodeArgument } from '../../../src/drafts/format/arguments.ts'
 import { offlineDevice, shownBy } from '../drafts/device.ts'
@@ -80,7 +81,7 @@ it('an update on which the schema throws is not shown, and is refused when it ru
 
 it('a result that is too large to be stored does not become the base of later drafts', async () => {
   const targetOf = collectionLayer(release(row.loose())).draftTargets({ mayWrite: () => true, mayCreate: () => true })
-  const target = () => targetOf('rows', 'update', { version: 1, id: 'a', change: {} })!
+  const target = () => targetOf('rows', decodeDraft('update', { version: 1, id: 'a', change: {} }))!
   target().remember({ id: 'a', n: 1 })
   target().remember({ id: 'a', file: new Uint8Array(valueBytesMax) })
   expect(await target().takeShown()()).toEqual({ id: 'a', n: 1 })

@@ -9,22 +9,22 @@ import { numberAt, opAfter } from '../../database/additions.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Addition } from '../../raft-group/additions/addition.ts'
 
-export class TotalSteps {
+export class TotalChanges {
   private readonly tx: CoreTransaction
-  private readonly totals = new KeyMap<{ net: Addition; readonly steps: [Addition, ...Addition[]] }>()
+  private readonly totals = new KeyMap<{ net: Addition; readonly changes: [Addition, ...Addition[]] }>()
 
   constructor(tx: CoreTransaction) {
     this.tx = tx
   }
 
   /** Call it after each draft. */
-  endStep(): void {
+  endDraft(): void {
     for (const net of this.tx.writes.additions ?? []) {
       if (net.total === undefined || (net.min ?? net.max) === undefined) continue
       const known = this.totals.get(net.key)
-      if (known === undefined) this.totals.set(net.key, { net, steps: [net] })
+      if (known === undefined) this.totals.set(net.key, { net, changes: [net] })
       else if (known.net !== net) {
-        known.steps.push({ ...net, delta: BigInt(net.delta) - BigInt(known.net.delta) })
+        known.changes.push({ ...net, delta: BigInt(net.delta) - BigInt(known.net.delta) })
         known.net = net
       }
     }
@@ -33,16 +33,16 @@ export class TotalSteps {
   /** Only a total that goes up and down is read, because a read can conflict. @throws BOUND */
   async check(): Promise<void> {
     const mixed = this.totals.values.filter(
-      ({ steps }) => steps.some(({ delta }) => delta < 0) && steps.some(({ delta }) => delta > 0),
+      ({ changes }) => changes.some(({ delta }) => delta < 0) && changes.some(({ delta }) => delta > 0),
     )
     if (mixed.length === 0) return
     const keys = mixed.map(({ net }) => net.key)
     // This read makes the commit depend on the numbers, but it returns them with the additions.
     await this.tx.entriesOf(keys, readDefaults, undefined)
     const stored = new EntryReader(await this.tx.reads.unrecorded(keys, readDefaults))
-    for (const { steps } of mixed) {
+    for (const { changes } of mixed) {
       stored.next()
-      opAfter(numberAt(stored), steps)
+      opAfter(numberAt(stored), changes)
     }
   }
 }

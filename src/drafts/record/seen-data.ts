@@ -13,12 +13,12 @@ import { rawRows } from '../../core-ports/own-row.ts'
 import type { Backend, StatusSnapshot } from '../../core-ports/ports.ts'
 import type { CollectionLayer } from '../../database/collection-layer.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
-import { type Sight, sightOf } from '../format/draft-id.ts'
+import { type Seen, seenBy } from '../format/draft-id.ts'
 import { refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
 import type { Target } from '../life/state.ts'
+import type { Executions } from '../preview/executions.ts'
 import { groundOf, Preview, type PreviewHost } from '../preview/preview.ts'
-import type { Steps } from '../preview/steps.ts'
 import {
   changesStored,
   type DataIn,
@@ -40,7 +40,7 @@ type LayoutOf = CollectionLayer<unknown>['layoutOf'] | undefined
 
 type Store = Pick<SenderOptions, 'db'> & { readonly core: Backend }
 
-export class Sights {
+export class SeenData {
   private readonly db: Store['db']
   private readonly core: Backend
   private readonly documents: DeviceDocuments
@@ -65,7 +65,7 @@ export class Sights {
   }
 
   /** @param displayed The name of the snapshot that live results show, if there are any. */
-  of(target: Target | undefined, displayed: string | undefined): Sight | undefined {
+  of(target: Target | undefined, displayed: string | undefined): Seen | undefined {
     const data = this.status?.draftData
     if (data === undefined) return undefined
     const history = displayed === undefined ? historyIn(data.shown) : historyShownBy(displayed)
@@ -100,7 +100,7 @@ export class Sights {
    * former text, and the next keystroke would store it.
    * @throws ABSENT
    */
-  async assertShowable(tx: CoreTransaction, call: Call, earlier: Steps): Promise<void> {
+  async assertShowable(tx: CoreTransaction, call: Call, earlier: Executions): Promise<void> {
     const status = this.core.statusSnapshot()
     if (!isOfOtherData(call, status)) return
     const run = { status, checked: new Set<object>(), write: () => tx.finishDocuments() }
@@ -118,8 +118,8 @@ export class Sights {
     try {
       const history = historyShownBy(snapshot.name)
       const isOpen = (call: Call): boolean => {
-        const sight = sightOf(call.id)
-        return calls.has(call) && sight?.history === history && !sight.hasDocument && !call.defaults.base.isOnStored
+        const seen = seenBy(call.id)
+        return calls.has(call) && seen?.history === history && !seen.hasDocument && !call.defaults.base.isOnStored
       }
       if (![...calls].some(isOpen)) return
       const read = async (keys: readonly Uint8Array[]) =>
@@ -127,12 +127,12 @@ export class Sights {
       this.latest = await Preview.of(groundOf(core, snapshot), host.state.undecided.all, host, this.latest)
       // This fails if the data have gone during the preview, which then proves nothing.
       const isData = this.dataIn((await read([catalogRow]))[0]?.value)
-      const steps = new Map(this.latest.steps.slice().map(step => [step.call, step]))
+      const executions = new Map(this.latest.executions.slice().map(execution => [execution.call, execution]))
       for (const call of [...calls].filter(isOpen)) {
-        const step = steps.get(call)
-        const isOnStored = step?.hasNamedSpace
+        const execution = executions.get(call)
+        const isOnStored = execution?.hasNamedSpace
           ? await this.checkInSpaces(call, history)
-          : (await read(step?.ops.map(({ key }) => key).filter(isData) ?? [])).some(Boolean)
+          : (await read(execution?.ops.map(({ key }) => key).filter(isData) ?? [])).some(Boolean)
         if (isOnStored === undefined || (!isOnStored && !call.isOfApp)) continue
         call.defaults.base = { ...call.defaults.base, isOnStored }
         if (!call.isDecided) void host.saveDefaults(call)

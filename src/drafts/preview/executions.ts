@@ -1,8 +1,9 @@
 /**
- * The steps of one preview: a run for each draft, with indexes of what they have read and written.
+ * The executions of one preview: one for each draft, with indexes of what they have read and
+ * written.
  *
- * Successive previews share most of their steps, and the earlier ones are still being read. So the
- * steps are in an append-only log, and each preview has a window on it:
+ * Successive previews share most of their executions, and the earlier ones are still being read. So
+ * the executions are in an append-only log, and each preview has a window on it:
  *
  *   the log               a b c d
  *   a preview             a b c
@@ -24,7 +25,7 @@ import type { Refusal, Target } from '../life/state.ts'
 import type { Trace } from './trace.ts'
 
 /** One run of a draft. */
-export interface Step {
+export interface Execution {
   readonly call: Call
   readonly trace: Trace
   /** Empty if the run has failed. */
@@ -65,24 +66,26 @@ type Put = CoreOp & { readonly type: 'put' }
 const shownOf = ({ value }: Put): Uint8Array => value.subarray(headOf(value, 0, value.length).from)
 
 class Log {
-  readonly steps: Step[] = []
+  readonly executions: Execution[] = []
   readonly byKey = new KeyMap<Entries<CoreOp>>()
   /** The values of `byKey` in key order. A scan adds the missing ones. */
   readonly sorted: Entries<CoreOp>[] = []
   /** As `byKey`, for the app's mutators only. */
   readonly mutations = new KeyMap<Entries<CoreOp>>()
-  readonly byDraft = new Map<string, Entries<Step>>()
-  readonly byCreated = new Map<string, Entries<Step>>()
+  readonly byDraft = new Map<string, Entries<Execution>>()
+  readonly byCreated = new Map<string, Entries<Execution>>()
   readonly byPut = new Map<string, Entries<Call>>()
   /** The puts by the checksums of their values. It has all that are shown at `checksummed`. */
   readonly byValue = new Map<number, Entries<Put>>()
   checksummed = 0
-  /** The positions of the last step that has read each key, and of the last that has scanned. */
+  /**
+   * The positions of the last execution that has read each key, and of the last that has scanned.
+   */
   readonly lastRead = new KeyMap<number>()
   lastScan = -1
 }
 
-export class Steps {
+export class Executions {
   private log = new Log()
   private from = 0
   private to = 0
@@ -96,51 +99,51 @@ export class Steps {
     return this.lastWrite >= this.from
   }
 
-  /** Whether the log retains more steps before this window than in it. */
+  /** Whether the log retains more executions before this window than in it. */
   get isWasteful(): boolean {
     return this.from > this.length
   }
 
-  slice(start = 0, end = this.length): Step[] {
-    return this.log.steps.slice(this.from + start, this.from + end)
+  slice(start = 0, end = this.length): Execution[] {
+    return this.log.executions.slice(this.from + start, this.from + end)
   }
 
-  /** Another window, which lacks the first steps of this one. */
-  without(count: number): Steps {
-    return Object.assign(new Steps(), this, { from: this.from + count })
+  /** Another window, which lacks the first executions of this one. */
+  without(count: number): Executions {
+    return Object.assign(new Executions(), this, { from: this.from + count })
   }
 
-  /** The writes of the first steps. */
-  first(count: number): Pick<Steps, 'get' | 'within' | 'mutationsOf'> {
-    return Object.assign(new Steps(), this, { to: this.from + count })
+  /** The writes of the first executions. */
+  first(count: number): Pick<Executions, 'get' | 'within' | 'mutationsOf'> {
+    return Object.assign(new Executions(), this, { to: this.from + count })
   }
 
   /** Changes no other window. */
-  push(step: Step): void {
+  push(execution: Execution): void {
     // Another window has continued the log, so this one needs its own.
-    if (this.to < this.log.steps.length) {
+    if (this.to < this.log.executions.length) {
       const own = this.slice()
-      Object.assign(this, new Steps())
+      Object.assign(this, new Executions())
       for (const one of own) this.push(one)
     }
     const { log } = this
     const at = this.to++
-    log.steps.push(step)
-    for (const op of step.ops) addTo(log.byKey, op.key, at, op)
-    if (step.call.isOfApp) for (const op of step.ops) addTo(log.mutations, op.key, at, op)
-    if (step.created !== undefined) addTo(log.byDraft, step.call.id, at, step)
-    for (const name of step.created ?? []) addTo(log.byCreated, name, at, step)
-    for (const { key } of step.trace.keys) log.lastRead.set(key, at)
-    if (step.put !== undefined) addTo(log.byPut, step.put, at, step.call)
-    if (step.trace.pages.length > 0) log.lastScan = at
-    if (step.ops.length > 0) this.lastWrite = at
+    log.executions.push(execution)
+    for (const op of execution.ops) addTo(log.byKey, op.key, at, op)
+    if (execution.call.isOfApp) for (const op of execution.ops) addTo(log.mutations, op.key, at, op)
+    if (execution.created !== undefined) addTo(log.byDraft, execution.call.id, at, execution)
+    for (const name of execution.created ?? []) addTo(log.byCreated, name, at, execution)
+    for (const { key } of execution.trace.keys) log.lastRead.set(key, at)
+    if (execution.put !== undefined) addTo(log.byPut, execution.put, at, execution.call)
+    if (execution.trace.pages.length > 0) log.lastScan = at
+    if (execution.ops.length > 0) this.lastWrite = at
   }
 
-  /** Has at least the steps that are in only one of the two windows. */
-  changedSince(former = new Steps()): Step[] {
+  /** Has at least the executions that are in only one of the two windows. */
+  changedSince(former = new Executions()): Execution[] {
     const { log, from, to } = this
     if (log !== former.log || from < former.from || to < former.to) return this.slice().concat(former.slice())
-    return log.steps.slice(former.to, to).concat(log.steps.slice(former.from, from))
+    return log.executions.slice(former.to, to).concat(log.executions.slice(former.from, from))
   }
 
   /** The last write of a key. */
@@ -163,23 +166,26 @@ export class Steps {
     return entries.map(({ at, value }) => ({ op: value, former: () => this.first(at - this.from).get(key) }))
   }
 
-  /** False if no step has read this key. @param ranges Cover all that the steps have scanned. */
+  /**
+   * False if no execution has read this key. @param ranges Cover all that the executions have
+   * scanned.
+   */
   mayRead(key: Uint8Array, ranges: RangeSet): boolean {
     const { lastRead, lastScan } = this.log
     return (lastRead.get(key) ?? -1) >= this.from || (lastScan >= this.from && ranges.has(key))
   }
 
-  /** The step of a draft, if it has written or would be refused. */
-  outcomeOf(id: string): Step | undefined {
+  /** The execution of a draft, if it has written or would be refused. */
+  outcomeOf(id: string): Execution | undefined {
     return this.lastOf(this.log.byDraft.get(id))
   }
 
-  /** The last step that has created this document. */
-  creatorOf(document: string): Step | undefined {
+  /** The last execution that has created this document. */
+  creatorOf(document: string): Execution | undefined {
     return this.lastOf(this.log.byCreated.get(document))
   }
 
-  /** The first draft that has this document as its `Step.put`. */
+  /** The first draft that has this document as its `Execution.put`. */
   firstPutOf(document: string): Call | undefined {
     return this.log.byPut.get(document)?.find(({ at }) => at >= this.from && at < this.to)?.value
   }
@@ -187,18 +193,18 @@ export class Steps {
   /** The draft that this value comes from. */
   authorOf(shown: Uint8Array): Call | undefined {
     const { log } = this
-    // The index may lack puts of this window, which later steps have covered.
+    // The index may lack puts of this window, which later executions have covered.
     if (log.checksummed > this.to) {
       log.byValue.clear()
       log.checksummed = 0
     }
     for (; log.checksummed < this.to; log.checksummed++)
-      for (const op of log.steps[log.checksummed]!.ops)
+      for (const op of log.executions[log.checksummed]!.ops)
         if (op.type === 'put' && this.lastOf(log.byKey.get(op.key), 0) === op)
           addTo(log.byValue, crc32c(shownOf(op)), log.checksummed, op)
     const alike = log.byValue.get(crc32c(shown))
     const found = alike?.findLast(({ value: op }) => this.get(op.key) === op && equalBytes(shownOf(op), shown))
-    return found && log.steps[found.at]!.call
+    return found && log.executions[found.at]!.call
   }
 
   private lastOf<T>(entries: Entries<T> | undefined, from = this.from): T | undefined {
