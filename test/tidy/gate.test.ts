@@ -17,7 +17,8 @@ describe('the gate', () => {
   it('runs every part, npm test, kept plans, what the releases have recorded, and each browser', () => {
     const { jobs: basic } = planOf([])
     expect(jobs.map(({ name }) => name)).toEqual(all.map(({ name }) => name))
-    const withoutStores = /released-(command|mixed|new-server|peers|queries|switches|sync|tickets|upgrade|words)\./
+    const withoutStores =
+      /released-(arguments|command|mixed|new-server|peers|queries|switches|sync|tickets|upgrade|words)\./
     const kept = namesIn(all).filter(name => /released|lifetime-plans/.test(name) && !withoutStores.test(name))
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !gated.includes(name))).toEqual([])

@@ -108,8 +108,11 @@ function inAuthorsNames(draft: ChangingDraft, steps: readonly FieldStep[], curre
   if (tag === undefined) return former
   // A conversion hides the stored tag. But converting the written one shows whether they are equal.
   const given = { [tag]: fieldOf(writtenFields(draft), tag) }
-  const carried = steps.reduce<unknown>((one, step) => (step.kind === 'deriveFields' ? one : walked(step, one)), given)
-  const [[name, value] = []] = Object.entries(carried as Fields)
+  const converted = steps.reduce<unknown>(
+    (one, step) => (step.kind === 'deriveFields' ? one : walked(step, one)),
+    given,
+  )
+  const [[name, value] = []] = Object.entries(converted as Fields)
   return name !== undefined && isSame(value, fieldOf(current, name)) ? { ...former, ...given } : former
 }
 

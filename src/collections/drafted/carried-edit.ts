@@ -4,7 +4,9 @@
  * 1. `authors-change.ts` finds the plain change that its author's schema would make. It has a
  *    worked example.
  * 2. `carry.ts` applies each step to that change.
- * 3. The result runs like any other update (`edit.ts`), on a document that is migrated already.
+ * 3. The result runs like any other update (`edit.ts`).
+ *
+ * An edit always gets the stored document in the present version, because reading it migrates it.
  */
 
 import { assert } from '../../base/assert.ts'
@@ -72,7 +74,7 @@ function notCarried({ name }: Definition, from: number, cause: unknown): Harmony
   return new HarmonyError('VALIDATION', message, { issues, cause })
 }
 
-/** The notes of the translated draft. Its change has the effects of all others already. */
+/** The notes of the translated draft. The other notes have gone into its change. */
 function notesAfter(definition: Definition, notes: Notes, after: AuthorsChange, current: Fields): Notes {
   const digests: number[] = []
   mapChange(after.uncommitted, operands => isArray(operands) && operands.map(one => digests.push(digestOf(one))))

@@ -24,15 +24,15 @@ import { mapAt, placesAt } from './step-places.ts'
 export function* carried(
   definition: Definition,
   steps: readonly FieldStep[],
-  draft: AuthorsChange,
+  before: AuthorsChange,
   current: Fields,
 ): Coroutine<AuthorsChange> {
-  let result = draft
+  let result = before
   for (const [i, step] of steps.entries())
     result =
       step.kind === 'deriveFields'
         ? yield* derived(definition, step, steps.slice(i + 1), result, current)
-        : moved(step, result)
+        : afterPathStep(step, result)
   return result
 }
 
@@ -43,8 +43,9 @@ function refusal(step: FieldStep, name: string, why: string): HarmonyError {
 const unparsedBy = (step: FieldStep, name: string): HarmonyError =>
   refusal(step, name, `needs "${name}" as the former schema would store it, which the draft has not recorded`)
 
-function moved(step: PathStep, draft: AuthorsChange): AuthorsChange {
-  const { change, names, unparsed, unproven, variantDependent, uncommitted } = draft
+/** A step that renames, drops or converts the field at one path. */
+function afterPathStep(step: PathStep, before: AuthorsChange): AuthorsChange {
+  const { change, names, unparsed, unproven, variantDependent, uncommitted } = before
   const isConverted = step.kind === 'convertField'
   for (const name of isConverted ? unparsed : [])
     mapAt(picked(change, [name]), step.path, value => {
@@ -71,7 +72,11 @@ function namesAfter<T>(step: PathStep, names: readonly T[]): (T | string)[] {
   return names.filter(one => one !== step.to).map(one => (one === name ? step.to : one))
 }
 
-/** Only the objects in the change need names. A function may give its result any fields. */
+/**
+ * The declared names after a step. Renaming `look` to `style` replaces that name in the list of
+ * `[]`, and moves the list of `["look"]` to `["style"]`. Only the objects in the change need names.
+ * A function may give its result any fields, so a conversion drops the lists below its path.
+ */
 function placesAfter(step: PathStep, names: AuthorsChange['names'], change: Fields): AuthorsChange['names'] {
   const isConverted = step.kind === 'convertField'
   const found = placesAt(change, isConverted ? step.path : step.path.slice(0, -1))
@@ -93,10 +98,10 @@ function* derived(
   definition: Definition,
   step: Derive,
   later: readonly FieldStep[],
-  draft: AuthorsChange,
+  before: AuthorsChange,
   current: Fields,
 ): Coroutine<AuthorsChange> {
-  const { change, names, unparsed, unproven, variantDependent } = draft
+  const { change, names, unparsed, unproven, variantDependent } = before
   const { key } = definition
   assertFree(step, withoutUndefined(change))
   const inputs = step.inputs.filter(name => name !== key)
@@ -106,14 +111,14 @@ function* derived(
       throw refusal(step, name, `needs "${name}", but the draft does not show what the stored variant makes of that`)
   }
   const named = inputs.filter(name => Object.hasOwn(change, name))
-  if (named.length === 0) return draft
+  if (named.length === 0) return before
   const lacking = inputs.find(name => !named.includes(name) || isOperator(change[name]))
   if (lacking !== undefined) yield* assertFollows(definition, step, later, current, lacking)
   const outputs = outputsOf(step, yield* withChange(definition, current, picked(change, named)))
   const isKept = (text: string): boolean => !step.outputs.includes((JSON.parse(text) as Place)[0]!)
   const kept = new Map([...names].filter(([text]) => isKept(text)))
   if (kept.has('[]')) kept.set('[]', [...kept.get('[]')!, ...step.outputs])
-  return { ...draft, change: { ...change, ...outputs }, names: kept, unproven: without(unproven, step.outputs) }
+  return { ...before, change: { ...change, ...outputs }, names: kept, unproven: without(unproven, step.outputs) }
 }
 
 const writtenBy = (step: FieldStep): readonly string[] =>

@@ -100,17 +100,19 @@ function editOverMigrate(definition: Definition, draft: ChangingDraft, defaults:
       return documentAfter(definition, draft, { current, stored, defaults, editOf })
     })
   if (draft.kind === 'update') return migrating(updateOf(definition, draft.id, draft.change, defaults))
+  // A document without an id must not reach the app's function.
+  replacedOf(definition, draft.document)
   return migrated(draft.document, draft.version, definition).then(one => migrating(replacedOf(definition, one)))
 }
 
-/** @param carried For an update that steps have carried to this version. */
-function presentEdit(definition: Definition, draft: ChangingDraft, defaults?: DefaultsIn, carried?: Run): Edit {
+/** @param ofSteps For an update that steps have carried to this version. */
+function presentEdit(definition: Definition, draft: ChangingDraft, defaults?: DefaultsIn, ofSteps?: Run): Edit {
   assert(draft.version === definition.version, 'a draft runs only in the present version')
   const [fields, { names, objectDefaults }] = [writtenFields(draft), draft.notes]
   const editOf = (given: Fields, run?: Run, ofRun = defaults): Edit =>
     draft.kind === 'put'
       ? replacedOf(definition, given)
-      : updateOf(definition, draft.id, given, ofRun, { ...run, ...carried })
+      : updateOf(definition, draft.id, given, ofRun, { ...run, ...ofSteps })
   return ifStored(editOf(fields), current => {
     // The call may have drawn a default for another variant than the stored one.
     const isOfVariant = (place: Place, name: string): boolean => {
@@ -155,7 +157,8 @@ function* withNames(
   const tagged = merged(current, fields)
   const author = namesFor(notes.names, tagged)
   const isKnown = author([])?.has(definition.key) === true
-  // The usual case: both schemas declare the same, so the draft runs like a direct call.
+  // The usual case: both schemas declare the same, so the draft runs like a direct call. One that
+  // steps have translated has no `rawNames`.
   if (isKnown && isSame(rawNames, ownNames)) return ofOneVariant(yield* resultOf(fields, { doubtOf }))
   assertVariantAccepts(definition, notes, tagged)
   isExact &&= isKnown

@@ -8,7 +8,7 @@
  *   release     lacks                   so
  *   0.3         `names`                 `notes.names` is empty, and the run probes its own schema
  *   up to 0.5   `variants` and `left`   `mayLackVariants`
- *   up to 0.6   `parsing`               `notes.schemaEffects` is undefined, and steps need the base
+ *   up to 0.6   `parsing`               `notes.schemaEffects` is undefined, and `base.outputs` stands in
  */
 import { isPlainObject } from '../../core-ports/encoding/intrinsics.ts'
 import { isOperatorKind, operatorOf } from '../../core-ports/encoding/operator.ts'
@@ -87,7 +87,7 @@ function decodeNotes({ names, parsing }: Fields) {
     ),
     variantIssues: entriesIn(refused, isVariantIssue),
     uncommittedElements: entriesIn(previewed, isNumber),
-    schemaEffects: parsing === undefined ? undefined : decodeSchemaEffects(fieldsIn(parsing) ?? {}),
+    schemaEffects: isFields(parsing) ? decodeSchemaEffects(parsing) : undefined,
   }
   return { notes, rawNames, mayLackVariants: notes.names.variants === undefined && left === undefined }
 }
@@ -95,16 +95,17 @@ function decodeNotes({ names, parsing }: Fields) {
 function decodeNames({ variants, ...lists }: Fields): SchemaNames {
   // Without one variant, the names of the others would count for its documents.
   if (isArray(variants) && !listOf(isVariant)(variants)) return { variants: [] }
-  const places = Object.keys(lists).filter(isPlaceText)
+  // Only steps parse these texts, and refuse a damaged one. Doing it here would cost each draft.
+  const places = Object.keys(lists).filter(text => text.startsWith('['))
   const names = Object.fromEntries(places.map(text => [text, entriesIn(lists[text], isText)]))
   return variants === undefined ? names : { ...names, variants: entriesIn(variants, isVariant) }
 }
 
-const decodeSchemaEffects = ({ outputs, ignored, entered }: Fields): SchemaEffects => ({
-  outputs: entriesIn(outputs, isOutput),
-  ignored: entriesIn(ignored, isPath),
-  variantDefaults: entriesIn(entered, isText),
-})
+/** Without one of its entries, the note would pass an input for an output. */
+function decodeSchemaEffects({ outputs = [], ignored = [], entered = [] }: Fields): SchemaEffects | undefined {
+  const isWhole = listOf(isOutput)(outputs) && listOf(isPath)(ignored) && listOf(isText)(entered)
+  return isWhole ? { outputs, ignored, variantDefaults: entered } : undefined
+}
 
 function decodeBase({ base, made, refused, undecided }: Fields): { base: Base; hasBaseOnRequest: boolean } {
   const doubted = (names: unknown) => (isArray(names) ? names.filter(isText) : names ? true : undefined)
@@ -145,11 +146,3 @@ const isOtherVariantFields = tupleOf(isPlace, isText, listOf(isText), isAny)
 const isObjectDefaults = tupleOf(isPlace, isFields, isAny)
 const isVariantIssue = tupleOf(isTags, isPath, isText)
 const isOutput = tupleOf(isPlace, isAny)
-
-function isPlaceText(text: string): boolean {
-  try {
-    return text.startsWith('[') && isPlace(JSON.parse(text))
-  } catch {
-    return false
-  }
-}

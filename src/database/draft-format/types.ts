@@ -1,6 +1,7 @@
 /**
  * A draft of `db.draft` in memory. Its stored form is kept for ever, and arrives from guests. Only
- * `encode.ts` and `decode.ts` know that form, and `docs/internals/drafts.md` has it as a table.
+ * `encode.ts`, `decode.ts` and the frozen `collections/legacy/` know that form.
+ * `docs/internals/drafts.md` has it as a table.
  *
  * The *author* is the page that has made the draft. The code that runs it may have another schema.
  * So a put or an update has *notes* on the author's schema. The files that are named here write and
@@ -56,13 +57,13 @@ export interface Notes {
   readonly names: SchemaNames
   /** The author had not read the document. */
   readonly isUnseen: boolean
-  /** `names.ts` */
+  /** What a new tag removes from the stored document (`names.ts`). */
   readonly otherVariantFields: readonly OtherVariantFields[]
   /** The change sets these to `undefined`, but they have a default, so they stay (`names.ts`). */
   readonly fieldsWithDefault: readonly string[]
-  /** `object-defaults.ts` */
+  /** For the objects that the change may create (`object-defaults.ts`). */
   readonly objectDefaults: readonly ObjectDefaults[]
-  /** `variant-issues.ts` */
+  /** The variants that refuse the change (`variant-issues.ts`). */
   readonly variantIssues: readonly VariantIssue[]
   /** Checksums of elements that the change removes (`uncommitted-elements.ts`). */
   readonly uncommittedElements: readonly number[]

@@ -1,8 +1,9 @@
 /**
  * Keeps the bases of drafts right while drafts come and go. The *base* of an update or put of
- * `db.draft` is the document as this device had it. Newer code needs it to migrate the draft (D11).
- * The undecided drafts of one document and schema version form a *run*. Most of their bases are not
- * stored, because they follow from the draft before (D18, `runs.ts`).
+ * `db.draft` is the document as this device had it. Newer code needs it to take the draft over
+ * `migrate` (D11). Declared steps seldom do (`usesBase`). The undecided drafts of one document and
+ * schema version form a *run*. Most of their bases are not stored, because they follow from the
+ * draft before (D18, `runs.ts`).
  *
  *   a draft is   method        what happens
  *   made         record        its base is read and stored (`new-bases.ts`)

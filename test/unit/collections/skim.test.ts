@@ -6,6 +6,7 @@ import { createDatabase } from '../../../src/assembly/create-database.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
 import { Skim } from '../../../src/collections/query/skim.ts'
+import { decodeDraft } from '../../../src/database/draft-format/decode.ts'
 import { createLivePage } from '../../../src/live/live-page.ts'
 import { openLoneCore } from '../../support/lone-core.ts'
 
@@ -102,7 +103,7 @@ test.each(['peer', 'guest'])('a %s has seen its results, and only a guest what w
   for (const id of [0, 1, 700, 900]) {
     const isSeen = id !== 900 || role === 'guest'
     expect(layer.draftDocuments.wasSeen({ collection: 'notes', id })).toBe(isSeen)
-    const base = await targetOf('notes', 'update', { version: 1, id, change: {} })!.takeShown()()
+    const base = await targetOf('notes', decodeDraft('update', { version: 1, id, change: {} }))!.takeShown()()
     expect(base).toEqual(isSeen ? { id, n: id } : undefined)
   }
 })
@@ -115,6 +116,9 @@ test('a document that is read again becomes the base, even if only one byte diff
   for (const n of [1, 1, 2, 300, 1]) {
     await ofOther.put({ id: 0, n })
     await notes.get(0)
-    expect(await targetOf('notes', 'update', { version: 1, id: 0, change: {} })!.takeShown()()).toEqual({ id: 0, n })
+    expect(await targetOf('notes', decodeDraft('update', { version: 1, id: 0, change: {} }))!.takeShown()()).toEqual({
+      id: 0,
+      n,
+    })
   }
 })
