@@ -1,0 +1,85 @@
+/**
+ * An argument of `db.draft` may wait in an outbox for ever. If a test here fails, the build is
+ * wrong.
+ */
+import { describe, expect, test } from 'vitest'
+import { preload } from '../../simulation/laws/site.ts'
+import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
+import { goldenArguments, goldenDrafts, partsOf, withNumberedIds } from './arguments.ts'
+import { cases, casesOf } from './cases.ts'
+import { collectionsOf, outcomeOf, upgrades, writtenBy } from './play.ts'
+
+async function loadAll(build: Build): Promise<void> {
+  await preload(build)
+  await build.collectionLayer(collectionsOf(undefined, upgrades['a rename by a step']) as never).load?.(true)
+}
+
+const released = await releasedBuild('0.7', loadAll)
+await loadAll(thisBuild)
+
+const golden = goldenDrafts()
+const draftsOf = (release: string, title: string) =>
+  golden.filter(one => one.release === release && one.title === title)
+
+test.each(casesOf('0.7'))('this build writes the bytes of 0.7: %s', async (title, one) => {
+  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf('0.7', title)))
+})
+
+const releases = ['0.3', '0.4', '0.5', '0.6', '0.7']
+
+/** The cases whose bytes no earlier release has written. The others would only repeat a run. */
+function newTitlesOf(release: string): string[] {
+  const bytesOf = (by: string, title: string): string => JSON.stringify(withNumberedIds(draftsOf(by, title)))
+  return [...new Set(golden.filter(one => one.release === release).map(one => one.title))].filter(
+    title => releases.find(by => bytesOf(by, title) === bytesOf(release, title)) === release,
+  )
+}
+
+/** 0.3 records no names, so the run cannot tell a typing error from a field of a newer schema. */
+const isRefused = (release: string, title: string): boolean =>
+  title === 'value that the stored variant refuses' || (release === '0.3' && title === 'undeclared field')
+
+describe.each(releases)('the arguments of %s', release => {
+  test('are recorded for each case', () => {
+    for (const [title, { writes }] of casesOf(release))
+      expect(draftsOf(release, title), title).toHaveLength(writes.length)
+  })
+
+  test.each(Object.entries(upgrades))('show and store what they do in 0.7, with %s', async (_, upgrade) => {
+    for (const title of newTitlesOf(release)) {
+      const drafts = draftsOf(release, title)
+      const outcomeIn = (build: Build) => outcomeOf(build, cases[title] ?? { writes: [] }, drafts, upgrade)
+      const outcome = await outcomeIn(thisBuild)
+      expect(outcome, title).toEqual(await outcomeIn(released))
+      expect(outcome.args, title).toHaveLength(drafts.length)
+      if (upgrade === undefined)
+        expect(
+          outcome.ends.some(end => end !== 'committed'),
+          title,
+        ).toBe(isRefused(release, title))
+    }
+  })
+})
+
+test('the cases have each field and note, from the release that first wrote it', () => {
+  const all = goldenArguments()
+  const met = new Set<string>()
+  const news = [...new Set(all.map(one => one.release))].map(release => {
+    const parts = all.filter(one => one.release === release).flatMap(partsOf)
+    return [
+      release,
+      parts
+        .filter(part => !met.has(part) && met.add(part))
+        .sort()
+        .join(' '),
+    ]
+  })
+  expect(Object.fromEntries(news)).toMatchObject({
+    '0.3': 'change document id version',
+    '0.4': 'base made names names.isBlind',
+    '0.5': 'creators input operators schemaVersion',
+    '0.6':
+      'claim claim.at claim.checksum claim.count claim.creator claim.previewed names.defaulted names.filled names.left names.previewed names.refused names.variants refused undecided',
+    '0.7': 'claim.marks orInsert parsing parsing.entered parsing.ignored parsing.outputs',
+  })
+})
