@@ -11,7 +11,7 @@
  *   up to 0.6   `parsing`               `notes.schemaEffects` is undefined, and `base.outputs` stands in
  */
 import { isPlainObject } from '../../core-ports/encoding/intrinsics.ts'
-import { isOperatorKind, operatorOf } from '../../core-ports/encoding/operator.ts'
+import { isOperatorKind, operatedTypes, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { isArray } from '../../core-ports/options.ts'
 import {
@@ -69,7 +69,7 @@ function withOperators(operands: unknown, operators: unknown): Fields | undefine
   for (const [name, stored] of Object.entries(operators)) {
     const kind = isOperatorKind(stored) ? stored : 'patch'
     const operand = kind === 'patch' ? withOperators(fields.get(name), stored) : fields.get(name)
-    if (operand === undefined) return undefined
+    if (operand === undefined || (operatedTypes[kind] === 'list' && !isArray(operand))) return undefined
     fields.set(name, operatorOf(kind, operand))
   }
   return Object.fromEntries(fields)
