@@ -11,7 +11,12 @@ export interface PeerPanel {
   updateStorage(status: Status): void
 }
 
-const answers: Record<Works, string> = { yes: 'answered', wait: 'waiting for a leader', no: 'refused' }
+const answers: Record<Works, string> = {
+  yes: 'answered',
+  wait: 'waiting for a leader',
+  'no-or-wait': 'waits or fails',
+  no: 'refused',
+}
 
 export function createPeerPanel(): PeerPanel {
   const health = part('health', HTMLElement)

@@ -7,7 +7,8 @@ import type { ClusterStatus } from '../../src/api/types.ts'
 /** The page's own state, in addition to what the database reports. */
 export type Phase = 'opening' | 'joining' | 'member' | 'leaving' | 'conflict' | 'failed' | 'dead'
 export type Tone = 'calm' | 'good' | 'warn' | 'bad'
-export type Works = 'yes' | 'wait' | 'no'
+/** `no-or-wait`: calls wait if an adoption is due, and the status does not tell whether one is. */
+export type Works = 'yes' | 'wait' | 'no-or-wait' | 'no'
 
 export interface Situation {
   /** Stable, for tests and styles. */
@@ -129,7 +130,7 @@ function situationOfMember({ phase, cut, isSoleVoter, status }: Known): Situatio
         'bad',
         'No quorum: this tab cannot reach a majority of the voters',
         'Local reads still work from this replica. Linearizable reads and writes fail with NO_QUORUM until enough voters are back. If they are closed tabs of this browser, an open tab takes over their replicas within seconds, and calls wait for that.',
-        localOnly,
+        { local: 'yes', linearizable: 'no-or-wait', writes: 'no-or-wait' },
       )
     case 'electing':
       return say('electing', 'Electing', 'warn', undefined, '', waiting)

@@ -129,7 +129,7 @@ function summary(members: readonly Member[], status: ClusterStatus): string {
 /** What closing a member means for the others. */
 function closing(members: readonly Member[], status: ClusterStatus): string {
   // Without a leader, this peer cannot tell whether the others write.
-  if (status.health === 'no-quorum') return 'This peer has no quorum, so it cannot write'
+  if (status.health === 'no-quorum') return 'This peer cannot write until it has a quorum'
   if (status.health === 'electing') return 'Writes wait for a leader'
   if (status.voters === 'servers' && members.some(member => member.server && member.role === 'voter'))
     return 'Only servers vote: close tabs whenever you like'

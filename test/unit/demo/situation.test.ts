@@ -27,12 +27,17 @@ describe('the description of this tab', () => {
     expect(works(healthy)).toBe('yes yes yes')
   })
 
-  test('when disconnected or without a quorum, only local reads work, and the banner says so', () => {
+  test('when disconnected or without a quorum, the banner names the error', () => {
     for (const situation of [say({ cut: true }), say({ status: status('no-quorum') })]) {
-      expect(works(situation)).toBe('yes no no')
       expect(situation.title).toBeTruthy()
       expect(situation.text).toContain('NO_QUORUM')
     }
+  })
+
+  test('a cut refuses calls, but without a quorum they may wait for an adoption', () => {
+    expect(works(say({ cut: true, status: status('no-quorum') }))).toBe('yes no no')
+    expect(works(say({ cut: true }))).toBe('yes no no')
+    expect(works(say({ status: status('no-quorum') }))).toBe('yes no-or-wait no-or-wait')
   })
 
   test('the only voter goes on when it is cut off', () => {
