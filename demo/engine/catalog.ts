@@ -2,14 +2,14 @@
 
 export const catalog = {
   partitions: { name: 'Partitions', question: 'Why is there no split brain?', source: 'src/raft/election.ts' },
-  reads: { name: 'Linearizable reads', question: 'Can a read be stale?', source: 'src/raft/read-index.ts' },
+  reads: { name: 'Linearizable and local reads', question: 'Can a read be stale?', source: 'src/raft/read-index.ts' },
   compaction: {
     name: 'Log compaction',
     question: 'How does a peer catch up once the log is cut?',
     source: 'src/raft-group/snapshot/source.ts',
   },
   membership: {
-    name: 'Joint consensus',
+    name: 'Joint consensus, leadership transfer',
     question: 'Who decides while the voters change?',
     source: 'src/raft/configuration.ts',
   },

@@ -37,7 +37,8 @@ function* ofPeer(old: PeerView | undefined, { name, role, term, duty }: PeerView
   if (old?.role === role || duty !== undefined) return
   if (role === 'leader') yield `${name} is elected for term ${term}.`
   else if (old?.role === 'leader') yield `${name} steps down.`
-  else if (role === 'candidate') yield `${name} asks for votes.`
+  else if (role === 'pre-candidate') yield `${name} asks whether it could win an election, and stays in term ${term}.`
+  else if (role === 'candidate') yield `${name} begins term ${term}, and asks for votes.`
   else if (role === 'learner') yield `${name} is a learner: it gets the log, but has no vote.`
   else yield `${name} is ${role === 'follower' ? 'a follower' : role}.`
 }

@@ -2,7 +2,7 @@
 
 export interface PeerView {
   readonly name: string
-  readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'joining' | 'dead'
+  readonly role: 'leader' | 'follower' | 'pre-candidate' | 'candidate' | 'learner' | 'joining' | 'dead'
   readonly term: number
   readonly isCutOff: boolean
   /** Replaces role and term where a peer is in several Raft groups. */

@@ -162,7 +162,7 @@ export async function membership(stage: Stage): Promise<Scene> {
       entry.label.startsWith('joint'),
     )
     const way = joint
-      ? `Entry ${joint.index} was the joint configuration: it needed a majority of the old voters, and one of the new.`
+      ? `Entry ${joint.index} was the joint configuration: it needed a majority of the old voters, and a majority of the new.`
       : 'They were added one at a time, which needs no joint configuration.'
     return `There are ${configuration.voters.length} voters now. ${way}`
   }

@@ -53,7 +53,7 @@ export class Room {
   async heal(): Promise<void> {
     this.cutOff = undefined
     this.stage.cluster.heal()
-    this.stage.say('The network is whole again.')
+    this.stage.say('The network is whole again. Messages that were held up may still arrive.')
     await this.settle()
   }
 
@@ -117,7 +117,9 @@ export class Room {
     const [from, to] = [this.nameOf(message.from), this.nameOf(message.to)]
     const label = labelOf(message)
     const isBlocked = when === 'sent' && (from === this.cutOff?.name || to === this.cutOff?.name)
-    if (when === 'received' || isBlocked) this.stage.note({ from, to, label, isBlocked }, routine.has(label))
+    // Among five voters, a commit needs two answers. Folding the first would show too few.
+    const isRoutine = label === 'stored' ? this.peers.length < 5 : routine.has(label)
+    if (when === 'received' || isBlocked) this.stage.note({ from, to, label, isBlocked }, isRoutine)
   }
 
   private nameOf(id: string): string {
@@ -130,7 +132,7 @@ export class Room {
     const { voters, outgoing, learners } = raft.configuration
     if (learners.includes(raft.id)) return 'learner'
     if (![...voters, ...outgoing].includes(raft.id)) return 'joining'
-    return raft.role === 'preCandidate' ? 'candidate' : raft.role
+    return raft.role === 'preCandidate' ? 'pre-candidate' : raft.role
   }
 }
 
@@ -149,7 +151,7 @@ export function logTable(peers: readonly SimulatedPeer[], space?: string): LogTa
   return { indexes, rows }
 }
 
-const routine = new Set(['heartbeat', 'alive', 'wake up', 'stored', 'commit index'])
+const routine = new Set(['heartbeat', 'alive', 'wake up', 'commit index'])
 
 function labelOf(message: RaftMessage): string {
   switch (message.type) {

@@ -37,6 +37,18 @@ describe.each(sceneIds)('%s', scene => {
   })
 })
 
+it('tells a pre-vote from an election, which a peer that is cut off never begins', async () => {
+  const { moments } = await new Runner(drain).record({ scene: 'partitions', seed: 1, actions: ['cut', 'write'] })
+  expect(moments.map(({ sentence }) => sentence).join(' ')).toMatch(/stays in term 1.*begins term 2.*is elected/)
+  expect(moments.map(({ view }) => view.peers![0]!.role)).not.toContain('candidate')
+})
+
+it('shows the answers of a majority of five before the joint configuration commits', async () => {
+  const { moments } = await new Runner(drain).record({ scene: 'membership', seed: 1, actions: ['add'] })
+  const [meanwhile] = /A appends “joint.*?A commits/.exec(moments.map(({ sentence }) => sentence).join(' '))!
+  expect(new Set(meanwhile.match(/“stored” from \w/g)).size).toBeGreaterThanOrEqual(2)
+})
+
 it.each(['scene=constructor', 'seed=-1', 'seed=%ff', `seed=${'9'.repeat(400)}`, `do=${'cut.'.repeat(999)}`])(
   'refuses garbled address %#',
   search => {
