@@ -1,7 +1,7 @@
 /** The cluster page on IndexedDB and WebRTC, with a Node peer that its own command has started. */
 import { expect, test } from '@playwright/test'
 import { findChromium } from '../find-chromium.mjs'
-import { type DemoSite, DemoTab, harmonydb, leaderOf, startByCommand, startSite } from './demo-kit.ts'
+import { type DemoSite, DemoTab, harmonydb, sameLeader, startByCommand, startSite } from './demo-kit.ts'
 
 // On a machine without a network, Chromium needs both to connect two of its tabs.
 test.use({
@@ -14,12 +14,12 @@ test.afterEach(() => site.stop())
 
 type Watched = typeof globalThis & { connections: RTCPeerConnection[] }
 
-/** Notes the connections between tabs, by the channel that the page creates on them. */
+/** Notes the connections to other members, by the channels that the page creates on them. */
 function watchConnections(): void {
   const { connections } = Object.assign(globalThis, { connections: [] }) as Watched
   const create = RTCPeerConnection.prototype.createDataChannel
   RTCPeerConnection.prototype.createDataChannel = function (label, options) {
-    if (label === 'demo') connections.push(this)
+    if (!connections.includes(this)) connections.push(this)
     return create.call(this, label, options)
   }
 }
@@ -72,19 +72,26 @@ test('three tabs on IndexedDB and a Node peer form a cluster, and data channels 
     await expect(first.part('member-count')).toContainText('2 of 3 voters')
     await expectLinks(tabs, 'browser')
     await first.click('webrtc')
-    await expectLinks(tabs, 'webrtc')
+    for (const tab of tabs) await expect(tab.part('links-line')).toHaveText('In use: 3 links over WebRTC.')
 
     // Random, so that compression leaves far more bytes than the heartbeats have.
     const noise = crypto.getRandomValues(Buffer.alloc(60_000))
-    const leader = await leaderOf(tabs)
-    const followers = tabs.filter(tab => tab !== leader)
+    // The Node peer may lead, too. Then all three tabs get the write from it.
+    const leader = await sameLeader(tabs)
+    const ids = await Promise.all(tabs.map(tab => tab.id()))
+    const followers = tabs.filter((_, i) => ids[i] !== leader)
     const before = await Promise.all(followers.map(receivedBytes))
-    await leader.put('noise', `"${noise.toString('base64')}"`)
+    await first.put('noise', `"${noise.toString('base64')}"`)
     for (const [i, tab] of followers.entries()) {
       await expect(tab.row('["noise"]')).toBeVisible()
       await expect.poll(() => receivedBytes(tab), { timeout: 5_000 }).toBeGreaterThan(before[i]! + noise.length)
     }
     expect(await harmonydb('get', '["noise"]', '--dir', peer.dir)).toContain(noise.toString('base64'))
+
+    await followers[0]!.click('cut')
+    await expect(followers[0]!.part('links-line')).toHaveText('In use: no links.')
+    await followers[0]!.click('cut')
+    await expectLinks(tabs, 'webrtc')
 
     await followers[0]!.page.reload()
     await followers[0]!.settled(4)
