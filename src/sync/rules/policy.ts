@@ -18,6 +18,9 @@ import { StrictJudge } from './strict/write-judge.ts'
 
 type AnyJob = (tx: Transaction, args: unknown) => unknown
 
+/** Sees each list that `read` returns. @throws VALIDATION */
+export type PrefixCheck = (given: readonly unknown[], who: Who) => void
+
 export interface Policy {
   /** @throws What the rule throws, TypeError for a lookup, and ForGuest if the rule is slow. */
   runRule<R extends RuleReader>(host: RulesHost, who: Who, reader: R, rule: RuleRun<R>): Promise<unknown>
@@ -27,11 +30,7 @@ export interface Policy {
   runCall(host: RulesHost, who: Who, call: CallRun): Promise<unknown>
   /** Runs a job or `setUp`. @throws As `runCall`. */
   runIn(tx: Transaction, code: () => unknown): unknown
-  /**
-   * Sees the list that `read` has returned. True if no later list needs this check.
-   * @throws VALIDATION
-   */
-  checkPrefixes(host: RulesHost, who: Who, given: readonly unknown[]): boolean
+  prefixCheckFor(host: RulesHost): PrefixCheck
   /** Whether a test fails for this error of the app's code. Others may be meant. */
   isBug(error: unknown, message: string): boolean
   /** The report of a call's error. Undefined if the caller may read `reason`, its message. */
@@ -47,7 +46,12 @@ const legacy: Policy = {
   judgeWrite: write => new GuessingJudge(write),
   runCall: runGuardedCall,
   runIn: (_, code) => code(),
-  checkPrefixes: warnIfFlat,
+  prefixCheckFor(host) {
+    let hasWarned = false
+    return (given, who) => {
+      if (!hasWarned) hasWarned = warnIfFlat(host, who, given)
+    }
+  },
   isBug: tellsOfSystem,
   crashOf: (what, error, reason) =>
     tellsOfSystem(error, reason) ? new RuleCrash(`${what} has failed`, error) : undefined,
@@ -61,10 +65,7 @@ const strict: Policy = {
   judgeWrite: write => new StrictJudge(write, runRule),
   runCall,
   runIn,
-  checkPrefixes(_host, _who, given) {
-    assertPrefixes(given)
-    return false
-  },
+  prefixCheckFor: () => assertPrefixes,
   isBug: isEngineError,
   crashOf,
   dropsResult: error => isHarmonyError(error, 'TOO_LARGE'),

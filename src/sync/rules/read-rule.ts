@@ -10,7 +10,7 @@ import { noAccess } from '../protocol/access.ts'
 import { ForGuest, isTransient } from '../protocol/errors.ts'
 import type { HostDocuments } from './host-documents.ts'
 import { MemberRights } from './member-rights.ts'
-import { type Policy, policyOf } from './policy.ts'
+import { type Policy, type PrefixCheck, policyOf } from './policy.ts'
 import { ReadRights } from './read-rights.ts'
 import { RuleCrash } from './rule-crash.ts'
 import { type CollectionsIn, RuleReader } from './rule-reader.ts'
@@ -65,11 +65,12 @@ export class ReadRule {
   private readonly host: ReadRuleHost
   private readonly ofMembers: ReadRights
   private readonly policy: Policy
-  private hasWarned = false
+  private readonly checkPrefixes: PrefixCheck
 
   constructor(host: ReadRuleHost) {
     this.host = host
     this.policy = policyOf(host.rules)
+    this.checkPrefixes = this.policy.prefixCheckFor(host)
     this.ofMembers = new MemberRights(host.documents)
   }
 
@@ -90,7 +91,7 @@ export class ReadRule {
         code: (user, read) => rules.read?.(user, read),
       })
       const rights = new ReadRights(given, documents)
-      if (!this.hasWarned) this.hasWarned = this.policy.checkPrefixes(this.host, who, isArray(given) ? given : [given])
+      this.checkPrefixes(isArray(given) ? given : [given], who)
       return rights
     } catch (error) {
       rethrowDamage(error)
