@@ -73,7 +73,7 @@ export const tracing: { tracer?: LiveTracer } = {}
 /** The results of a page that need a script. No read waits for one, because all would wait. */
 export interface ResultScripts {
   /** Returns the error that ends this read. The result is read again when the script has come. */
-  lack(result: LiveResult, loading: Promise<void>): unknown
+  lack(result: LiveResult, loading: Promise<unknown>): unknown
   /** Resolves when that later read is shown. Undefined unless the result awaits a script. */
   untilRead(result: LiveResult): Promise<void> | undefined
   /** A caller waits for the first value of this result. It may be a live function. */
@@ -210,7 +210,7 @@ export class LiveResult extends Handle implements Live<unknown> {
   }
 
   /** As in `ReadSource`, for the reads of this result. */
-  readonly lackScript = (loading: Promise<void>): Promise<never> => Promise.reject(this.scripts!.lack(this, loading))
+  readonly lackScript = (loading: Promise<unknown>): Promise<never> => Promise.reject(this.scripts!.lack(this, loading))
 
   get isReady(): boolean {
     return this.first.state === 'resolved'

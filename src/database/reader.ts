@@ -75,7 +75,7 @@ export interface ReadSource {
   readonly isPartial?: CoreSnapshot['isPartial']
   readonly fallback?: ReadFallback | undefined
   /** For a source that must not wait for a script. The read goes no further. */
-  readonly lackScript?: ((loading: Promise<void>) => Promise<never>) | undefined
+  readonly lackScript?: ((loading: Promise<unknown>) => Promise<never>) | undefined
   /** The error for all further reads; undefined while reads are possible. */
   ended(): HarmonyError | undefined
   /** @param lock The lock to take before reading. */

@@ -35,7 +35,7 @@ export class ScriptWaits implements ResultScripts {
     this.readAgain = readAgain
   }
 
-  lack(result: LiveResult, loading: Promise<void>): unknown {
+  lack(result: LiveResult, loading: Promise<unknown>): unknown {
     if (this.failures.has(result)) {
       loading.then(() => this.readFailed(), ignore)
       return this.failures.get(result)

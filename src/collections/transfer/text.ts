@@ -95,7 +95,7 @@ export class DocumentReader {
   private catalog: Catalog = emptyCatalog
 
   /** Loads the Unicode tables if this line may define an index that needs them. */
-  static prepare(line: string): Promise<void> | undefined {
+  static prepare(line: string): Promise<unknown> | undefined {
     const mayNeed = line.includes('"definition"') && /"(words|fold)"/.test(line)
     return mayNeed ? loadTextRules(anyText) : undefined
   }

@@ -4,7 +4,7 @@
  * catalog, or the first query with `alphabetical`.
  */
 import { assert } from '../../base/assert.ts'
-import { partOf } from '../../database/load-part.ts'
+import { lazyExport } from '../../database/load-part.ts'
 import type { TextRules } from './text-rules.ts'
 
 /** How an index treats text. */
@@ -25,27 +25,25 @@ export const isTextual = ({ words, fold }: TextOptions): boolean => words !== un
 /** Stands for a use of the tables that no collection declares. */
 export const anyText: Indexed = { indexes: [{ fold: true }] }
 
-const load = partOf(() => import('./text-rules.ts'), 'textRules')
-let loaded: TextRules | undefined
+const lazyRules = lazyExport(() => import('./text-rules.ts'), 'textRules')
 
 /** For hosts and simulations, which import the tables themselves because they cannot wait. */
 export function provideTextRules(rules: TextRules): void {
-  loaded = rules
+  lazyRules.loaded = rules
 }
 
 export const needsLoading = (collection: Indexed | undefined): boolean =>
-  loaded === undefined && collection?.indexes.some(isTextual) === true
+  lazyRules.loaded === undefined && collection?.indexes.some(isTextual) === true
 
 /**
  * Undefined if there is nothing to wait for.
  * @throws TIMEOUT if the script cannot be loaded.
  */
-export function loadTextRules(...collections: readonly (Indexed | undefined)[]): Promise<void> | undefined {
-  if (!collections.some(needsLoading)) return undefined
-  return load().then(({ textRules }) => provideTextRules(textRules))
+export function loadTextRules(...collections: readonly (Indexed | undefined)[]): Promise<unknown> | undefined {
+  return collections.some(needsLoading) ? lazyRules.load() : undefined
 }
 
 export function loadedTextRules(): TextRules {
-  assert(loaded !== undefined, 'the Unicode tables are loaded before words, fold or alphabetical is used')
-  return loaded
+  assert(lazyRules.loaded !== undefined, 'the Unicode tables are loaded before words, fold or alphabetical is used')
+  return lazyRules.loaded
 }
