@@ -6,16 +6,15 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import * as node from '../../../platform/node/entry.ts'
-import * as hosting from '../../../platform/node/hosting/entry.ts'
 import type { Manual } from '../../examples/markdown.ts'
+import { type current, load, thisBuild } from '../../node/any-build.ts'
 import { bundle } from '../../node/cli-kit.ts'
 import { Site } from '../board-site.ts'
-import { buildOf, type Entries, entriesOf, hostBuildOf } from '../builds.ts'
+import { type Entries, entriesOf } from '../builds.ts'
 import { readFixture } from '../fixture.ts'
 
 /** `harmonydb` and `harmonydb/host`. A program takes all that it calls from here. */
-export type Package = typeof node & typeof hosting
+export type Package = typeof current
 
 export interface Setting {
   readonly harmony: Package
@@ -23,13 +22,6 @@ export interface Setting {
   readonly site: Site
   /** For programs that start the command line. */
   entries(): Promise<Entries>
-}
-
-const thisBuild = 'this build'
-
-async function packageOf(build: string): Promise<Package> {
-  if (build === thisBuild) return { ...node, ...hosting }
-  return { ...(await buildOf(build)), ...(await hostBuildOf(build)) } as Package
 }
 
 type Program<Result> = (setting: Setting) => Promise<Result>
@@ -41,7 +33,7 @@ async function runOn<Result>(build: string, program: Program<Result>): Promise<R
     rmSync(site.folder, { recursive: true })
   })
   const entries = async () => (build === thisBuild ? bundle() : entriesOf(build))
-  return program({ harmony: await packageOf(build), site, entries })
+  return program({ harmony: await load(build), site, entries })
 }
 
 export function testProgram(release: string, title: string, program: Program<void>): void {
