@@ -109,14 +109,11 @@ export class ClusterFacade extends Handle implements Cluster {
     this.assertOpen()
     asPeer(this.core, 'join a room')
     const given = typeof first === 'string' ? { ...optionsOf(second, linkNames), link: first } : first
-    const begunMs = this.core.clock.now()
-    await this.joins.join(given, false)
+    const leftMs = await this.joins.join(given, false)
     if (given.onConflict === 'merge') return this.merges?.finished()
     // D40 refuses the edits on a screen with dropped data. The join has succeeded either way.
-    if (given.onConflict === 'discard-local' && this.core.context.screen) {
-      const leftMs = (given.timeoutMs ?? Infinity) - (this.core.clock.now() - begunMs)
+    if (given.onConflict === 'discard-local' && this.core.context.screen)
       await unlessAborted(untilOnScreen(this.core, leftMs), given.signal, false).catch(() => {})
-    }
     // SEAL7. Until that merge ends, the screen has the former data.
     const isFollowing = formerOf(coreJoin(given).link).length > 0 && this.core.statusSnapshot().cluster.health === 'ok'
     if (isFollowing) await this.merges?.finished()
