@@ -61,6 +61,8 @@ export interface State {
   readonly queue: readonly Call[]
   /** Joins of the room that the peer is in. They change no link, so they run beside a change. */
   readonly passed: readonly JoinCall[]
+  /** Joins count from their call on, even before they reach the queue (INVITE7). */
+  readonly expected: readonly CoreJoin[]
   /** The room of the last first join. A cancellation may cross its answer. */
   readonly joined: string | undefined
   /** The cluster whose seal was reported to the application. */
@@ -209,6 +211,7 @@ export const initialState: State = {
   change: undefined,
   queue: [],
   passed: [],
+  expected: [],
   joined: undefined,
   told: undefined,
   resealedAt: undefined,
@@ -218,8 +221,8 @@ type Machine = { -readonly [Part in keyof State]: State[Part] } & { readonly vie
 
 export function step(state: State, event: Event, view: View): [State, readonly Effect[]] {
   // This runs after each commit, and V8 adds properties behind a spread very slowly.
-  const { links, change, queue, passed, joined, told, resealedAt } = state
-  const machine: Machine = { links, change, queue, passed, joined, told, resealedAt, view, effects: [] }
+  const { links, change, queue, passed, expected, joined, told, resealedAt } = state
+  const machine: Machine = { links, change, queue, passed, expected, joined, told, resealedAt, view, effects: [] }
   handle(machine, event)
   if (machine.queue.length > 0) takeUpCalls(machine)
   if (machine.change === undefined && !view.isOver) look(machine)
@@ -228,8 +231,8 @@ export function step(state: State, event: Event, view: View): [State, readonly E
   return [next, machine.effects]
 }
 
-function stateOf({ links, change, queue, passed, joined, told, resealedAt }: Machine): State {
-  return { links, change, queue, passed, joined, told, resealedAt }
+function stateOf({ links, change, queue, passed, expected, joined, told, resealedAt }: Machine): State {
+  return { links, change, queue, passed, expected, joined, told, resealedAt }
 }
 
 function handle(machine: Machine, event: Event): void {
@@ -273,6 +276,34 @@ function handle(machine: Machine, event: Event): void {
     default:
       unreachable(event)
   }
+}
+
+// Expected joins
+
+export type Expectation =
+  | { readonly type: 'expect' | 'ended'; readonly join: CoreJoin }
+  | { readonly type: 'givenUp'; readonly room: string }
+
+/** These events start no job, and must not queue: the caller's next request depends on them. */
+export function stepAtOnce(state: State, event: Expectation, view: View): [next: State, failsRequests: boolean] {
+  if (event.type === 'expect') return [{ ...state, expected: [...state.expected, event.join] }, false]
+  const isMeant = (join: CoreJoin): boolean =>
+    event.type === 'givenUp' ? join.room.normalize() === event.room.normalize() : join === event.join
+  const next = { ...state, expected: state.expected.filter(join => !isMeant(join)) }
+  const endsHold =
+    event.type === 'givenUp'
+      ? holdsRequests(state, view) && isMeant(currentJoin(state, view)!)
+      : (holdsRequests(state, view) || event.join.servers !== undefined) && currentJoin(next, view) === undefined
+  return [next, endsHold && view.holdsRequests]
+}
+
+/** The join of the stay, or else one that is about to begin. */
+export const currentJoin = ({ expected }: State, view: View): CoreJoin | undefined => view.stay ?? expected[0]
+
+/** INVITE7. This is one of the reasons for `View.holdsRequests`. */
+export function holdsRequests(state: State, view: View): boolean {
+  const join = currentJoin(state, view)
+  return join !== undefined && join.onConflict !== 'merge' && holdingOf(view, join) === 'nothing'
 }
 
 // Changes
