@@ -11,7 +11,7 @@ import type { Done, Slots } from '../platform.ts'
 import { membersOf } from '../raft/configuration.ts'
 import { openLeftStore } from './adopted-replica.ts'
 import { Life, type LifeOptions } from './life/driver.ts'
-import { decodeHome, roomHash } from './life/home.ts'
+import { decodeHome, roomHashOf } from './life/home.ts'
 import { barrierMs } from './life/timing.ts'
 import { type AdoptionEvent, type AdoptionMode, OtherSlots, type OwnPeer } from './other-slots.ts'
 import { membershipOf, type PeerJoin, votersInAll } from './peer-types.ts'
@@ -144,7 +144,7 @@ export class Adoption {
     const { peer, store } = this.life
     const home = decodeHome(store.superblock.home)
     if (home.standing !== 'left') return false
-    if (home.room !== roomHash(options.room)) return true
+    if (home.room !== roomHashOf(options)) return true
     if (options.onConflict === 'fail') return false
     const isOther = ({ standing, cluster }: Advert): boolean => standing === 'member' && cluster !== peer.cluster
     return this.options.platform.clock.now() - atMs < othersMsMax || [...peer.links.adverts.values()].some(isOther)

@@ -3,8 +3,8 @@ import { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
 import { movedMessage } from '../witness/wire.ts'
 import type { Group } from './group.ts'
-import { decodeHome, roomHash } from './life/home.ts'
-import { roomOf } from './life/machine.ts'
+import { decodeHome, roomHashOf } from './life/home.ts'
+import { joinIn } from './life/machine.ts'
 import type { Links } from './links.ts'
 import { type Lockout, movedError } from './lockout.ts'
 import type { PeerHost } from './peer-host.ts'
@@ -22,8 +22,8 @@ interface Parts {
 
 /** Whether the peer is in the room that its data come from. */
 export function isInOwnRoom(host: PeerHost): boolean {
-  const room = roomOf(host.state())
-  return room !== undefined && decodeHome(host.store.superblock.home).room === roomHash(room)
+  const join = joinIn(host.state())
+  return join !== undefined && decodeHome(host.store.superblock.home).room === roomHashOf(join)
 }
 
 export class LockoutEffects {

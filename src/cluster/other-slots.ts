@@ -41,7 +41,7 @@ import { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
 import type { Cancel, Clock, Completion, Directory, SlotEntry, SlotState, Slots } from '../platform.ts'
 import type { LeftStore, Replica } from './adopted-replica.ts'
-import { decodeHome, roomHash } from './life/home.ts'
+import { decodeHome, roomHashOf } from './life/home.ts'
 import type { PeerJoin, PeerSummary } from './peer-types.ts'
 import { isListedFor } from './slot-list.ts'
 import type { DepartureKind } from './voters/departures.ts'
@@ -331,7 +331,7 @@ export class OtherSlots {
     const home = decodeHome(entry.home)
     if (own.isEmpty && isListedFor(entry, own.join.room)) return true
     // Its tab had left another room, so its data must not come along.
-    if (cluster !== own.cluster || (home.standing === 'left' && home.room !== roomHash(own.join.room))) return false
+    if (cluster !== own.cluster || (home.standing === 'left' && home.room !== roomHashOf(own.join))) return false
     if (own.voters.includes(peer) || (this.isOld(entry, own) && own.members?.includes(peer) === true)) return true
     if (own.hasLeader) return false
     const others = this.replicas().filter(replica => replica.entry.cluster === cluster)

@@ -25,13 +25,16 @@ const bitsOf = { asked: 0, member: 2, left: 3 } as const
 const partialBits = 1
 const hashIn = (bits: number): RoomHash => (bits & ~3) >>> 0
 
-/** Each request and each draft asks several times whether the peer is in its own room. */
-let lastHashed: { readonly name: string; readonly hash: RoomHash } | undefined
-
 /** The same for all Unicode forms of the room's name. */
-export function roomHash(name: string): RoomHash {
-  if (lastHashed?.name !== name) lastHashed = { name, hash: hashIn(viewOf(hashRoom(name.normalize())).getUint32(0)) }
-  return lastHashed.hash
+export const roomHash = (name: string): RoomHash => hashIn(viewOf(hashRoom(name.normalize())).getUint32(0))
+
+/** Each request and each draft asks for these. Joins go between tabs, so they get no such field. */
+const hashesByJoin = new WeakMap<object, RoomHash>()
+
+/** As `roomHash`, computed once for each join. */
+export function roomHashOf(join: { readonly room: string }): RoomHash {
+  if (!hashesByJoin.has(join)) hashesByJoin.set(join, roomHash(join.room))
+  return hashesByJoin.get(join)!
 }
 
 export const encodeHome = ({ standing, room, isPartial }: KnownHome): number =>

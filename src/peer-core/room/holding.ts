@@ -17,7 +17,7 @@
  * The state is not stored. That write would not be atomic with the drop of the store, and an
  * earlier release would leave it stale.
  */
-import { type Home, hasBeenMember, isAtHome, isElsewhere, roomHash } from '../../cluster/life/home.ts'
+import { type Home, hasBeenMember, isAtHome, isElsewhere, roomHashOf } from '../../cluster/life/home.ts'
 import type { Holding } from '../../core-ports/holding.ts'
 import type { CoreJoin } from '../../core-ports/ports.ts'
 
@@ -43,12 +43,12 @@ export function holdingOf(view: Facts, coming?: Pick<CoreJoin, 'room' | 'bootstr
   const join = stay ?? coming
   const hasHome = hasBeenMember(home)
   // To another room, the part that a device has left with counts as data.
-  const hasPart = home.isPartial === true && (join === undefined || !isElsewhere(home, roomHash(join.room)))
+  const hasPart = home.isPartial === true && (join === undefined || !isElsewhere(home, roomHashOf(join)))
   // The store is that of the room's cluster, and has at most a part of its data.
   if (!isAdmitted && (home.standing === 'asked' || hasPart || (!hasData && (stay !== undefined || !hasHome))))
     return 'nothing'
   if (join !== undefined) {
-    const room = roomHash(join.room)
+    const room = roomHashOf(join)
     // LIFE10. Also, a store of release 0.1 has no home.
     if (isAtHome(home, room) || (hasOtherMembers && !isElsewhere(home, room))) return 'room'
     if (join.bootstrap === false && !hasData) return 'nothing'

@@ -32,7 +32,7 @@
  */
 import { assert, unreachable } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { type Home, isAtHome, roomHash } from '../../cluster/life/home.ts'
+import { type Home, isAtHome, roomHash, roomHashOf } from '../../cluster/life/home.ts'
 import { leftWhileJoining, leftWhileMoving } from '../../cluster/life/messages.ts'
 import { roomHasMoved } from '../../cluster/lockout.ts'
 import { coreJoin } from '../../core-ports/join-options.ts'
@@ -405,7 +405,7 @@ function undo(machine: Machine, { kind, from }: Change, job: Job): readonly Job[
   if (before === undefined || before.link !== job.join.link)
     return links === from.links ? leaves : [...leaves, store(from.links)]
   // INVITE3. A device that had only sought this room forgets it.
-  if (!isAtHome(view.home, roomHash(job.join.room))) return [...leaves, store(only(undefined, links))]
+  if (!isAtHome(view.home, roomHashOf(job.join))) return [...leaves, store(only(undefined, links))]
   return job.replaces === true && leaves.length === 0 ? goOn(machine, job) : leaves
 }
 
@@ -429,7 +429,7 @@ function goOn({ links: { remembered }, view }: Machine, failed: Job): readonly J
 /** SWITCH2. @param stay From before the switch, for a room that has no stored link. */
 function turnBack({ links, view }: Machine, stay: CoreJoin | undefined): readonly Job[] {
   const { before } = links
-  const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHash(join.room) === view.home.room
+  const isOld = (join: CoreJoin | undefined) => join !== undefined && roomHashOf(join) === view.home.room
   const join = before === undefined ? (isOld(stay) ? repeated(stay!) : undefined) : joinOf(before, view, 'left')
   return [
     ...(view.stay === undefined || isOld(view.stay) ? [] : [leave()]),
@@ -560,7 +560,7 @@ function changesNothing({ links: { remembered }, view }: Machine, join: CoreJoin
   if (formerRoomIn(remembered?.link, join) !== undefined) return true
   if (remembered?.move === undefined) return false
   if (remembered.link === join.link && join.background === true) return true
-  return view.home.room === roomHash(join.room) && view.stay !== undefined && remembered.move.stage !== 'founding'
+  return view.home.room === roomHashOf(join) && view.stay !== undefined && remembered.move.stage !== 'founding'
 }
 
 function join(machine: Machine, given: JoinCall): void {
@@ -679,7 +679,7 @@ function share(machine: Machine, call: Extract<Call, { type: 'share' }>): void {
   const { stay, home } = view
   const { signaling, ...options } = call.options
   if (stay !== undefined) {
-    if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHash(stay.room)))
+    if (hasMoved(machine, view) && (view.isTurnedAway || home.room === roomHashOf(stay)))
       throw new HarmonyError('ROOM_CONFLICT', `${roomHasMoved}. Do not call share while status().witness is 'moved'`)
     const link = links.remembered?.link ?? stay.link
     return answer(machine, call, link ?? encodeLink({ ...stay, signaling: signaling ?? stay.signaling ?? [] }))
@@ -754,7 +754,7 @@ function found(machine: Machine, links: Links, callers: readonly Call[]): void {
   const { move, ...remembered } = founding
   const [{ cluster }] = formerOf(founding.link) as [FormerRoom]
   const given = coreJoin(remembered)
-  const background = view.home.room === roomHash(given.room)
+  const background = view.home.room === roomHashOf(given)
   const isSplit = move?.stage === 'founding' && move.isSplit === true
   // The recovery reads the pulled entries from the disk. A leave may start another peer.
   const recovery: Job[] = [abandon(true), { type: 'flush' }, store(links), leave(), abandon(true), { type: 'recover' }]
@@ -860,11 +860,11 @@ const isReturning = ({ before, remembered }: Links): boolean => before !== undef
 const leadsAway = (link: string | undefined, home: Home): boolean =>
   formerOf(link).some(({ room }) => room === home.room)
 
-const formerRoomIn = (link: string | undefined, { room }: CoreJoin): FormerRoom | undefined =>
-  formerOf(link).find(former => former.room === roomHash(room))
+const formerRoomIn = (link: string | undefined, join: CoreJoin): FormerRoom | undefined =>
+  formerOf(link).find(former => former.room === roomHashOf(join))
 
-const standingIn = ({ room }: CoreJoin, { home }: View): Home['standing'] =>
-  home.room === roomHash(room) ? home.standing : 'none'
+const standingIn = (join: CoreJoin, { home }: View): Home['standing'] =>
+  home.room === roomHashOf(join) ? home.standing : 'none'
 
 export const isIn = (stay: Pick<CoreJoin, 'room' | 'secret'> | undefined, join: CoreJoin): boolean =>
   stay?.room === join.room && stay.secret === join.secret

@@ -4,7 +4,7 @@
  * A passage is noted when a join begins, and counts only once the data are in its target. So a join
  * that fails needs no undoing: the next one for that room replaces the note.
  */
-import { type RoomHash, roomHash } from '../../cluster/life/home.ts'
+import { type RoomHash, roomHashOf } from '../../cluster/life/home.ts'
 import { type Holding, standsIn } from '../../core-ports/holding.ts'
 import { formerOf } from '../../core-ports/link.ts'
 import type { CoreJoin, DraftRooms } from '../../core-ports/ports.ts'
@@ -23,7 +23,7 @@ export function roomOfData(passages: readonly Passage[], view: View): RoomHash |
   if (passage !== undefined) return passage.from
   if (home.standing === 'member' || home.standing === 'left') return home.room
   // A store of release 0.1 has no home.
-  if (stay !== undefined && view.hasOtherMembers) return roomHash(stay.room)
+  if (stay !== undefined && view.hasOtherMembers) return roomHashOf(stay)
   // The data have come back from a merge that has not reached its room.
   const [last] = passages
   return last?.takes !== undefined || last?.cluster === view.cluster ? last.from : undefined
@@ -31,7 +31,7 @@ export function roomOfData(passages: readonly Passage[], view: View): RoomHash |
 
 /** Undefined if the join leads to no other room, or goes on with a passage. */
 export function passageOf(passages: readonly Passage[], join: CoreJoin, view: View): Passage | undefined {
-  const [from, to] = [roomOfData(passages, view), roomHash(join.room)]
+  const [from, to] = [roomOfData(passages, view), roomHashOf(join)]
   const { copy } = view
   const isNoted = passages.some(one => one.cluster === copy?.origin && one.to === to && one.takes !== undefined)
   if (from === undefined || from === to || (isNoted && join.onConflict !== 'discard-local')) return undefined
@@ -50,7 +50,7 @@ export function withPassage(passages: readonly Passage[], passage: Passage): rea
 
 /** Lets only inserts come along into this room, also under the names that it had before a move. */
 export function onlyInserts(passages: readonly Passage[], link: string | undefined, view: View): readonly Passage[] {
-  const names = [view.stay && roomHash(view.stay.room), view.home.room, ...formerOf(link).map(({ room }) => room)]
+  const names = [view.stay && roomHashOf(view.stay), view.home.room, ...formerOf(link).map(({ room }) => room)]
   return passages.map(one => (one.takes === 'all' && names.includes(one.to) ? { ...one, takes: 'inserts' } : one))
 }
 
@@ -65,7 +65,7 @@ export function draftRooms(
   const isSought = standsIn(holding)
   // An emptied store has the data of no room, unless a part of a download has arrived.
   const own = stay === undefined && isSought && !view.home.isPartial ? undefined : roomOfData(passages, view)
-  const sought = stay === undefined ? own : roomHash(stay.room)
+  const sought = stay === undefined ? own : roomHashOf(stay)
   // On the way to another room, the user edits the former data, unless the app has given them up.
   const current = isSought || stay?.onConflict === 'discard-local' ? sought : (own ?? sought)
   if (current === undefined || passages.length === 0) return { current, isSought, left: [] }

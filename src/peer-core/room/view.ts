@@ -1,7 +1,7 @@
 /** What the machine that changes rooms sees of its peer. Each part is found out when it is read. */
 import { generateSecret } from '../../base/secret.ts'
 import type { Life } from '../../cluster/life/driver.ts'
-import { decodeHome, roomHash } from '../../cluster/life/home.ts'
+import { decodeHome, roomHashOf } from '../../cluster/life/home.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
 import { isSuccessor } from '../../peer-files/lineage.ts'
 import { randomId } from '../../peer-files/store.ts'
@@ -40,7 +40,7 @@ export const viewOf = ({ life, platform: { random }, copy }: Seen, stays: Stays)
   },
   get hasLeft() {
     const { desired, phase } = life.current
-    return desired.type === 'left' && phase.type === 'outside' && desired.room === roomHash(this.last?.room ?? '')
+    return desired.type === 'left' && phase.type === 'outside' && desired.room === (this.last && roomHashOf(this.last))
   },
   get isOver() {
     return life.current.desired.type === 'closed' || life.current.phase.type === 'stopped'
