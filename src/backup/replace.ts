@@ -26,9 +26,8 @@ import {
   putChunks,
 } from '../core-ports/replacement/rows.ts'
 import { spaceNames } from '../core-ports/space-snapshots.ts'
-import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { Importing } from '../database/backup/importing.ts'
-import { untilShown } from '../database/live-query-registry.ts'
+import { untilOnScreen } from '../database/live-query-registry.ts'
 import { parseVersion } from '../raft-group/versioned.ts'
 import { rowBytesOf } from './check.ts'
 import { patiently } from './patiently.ts'
@@ -81,10 +80,7 @@ export class ReplacingImport {
   async finish(): Promise<void> {
     const { core } = this.importing
     if (!(await this.commitAtOnce())) await this.commitStaged()
-    if (core.context.screen === undefined) return
-    const { name, version } = await core.snapshot({ ...storeReads, consistency: 'local' })
-    core.release(name)
-    await untilShown(core, version, timeoutClock(core.clock).now() + writeTimeoutMs)
+    if (core.context.screen !== undefined) await untilOnScreen(core, writeTimeoutMs, storeReads)
   }
 
   /** Frees the space of a file that was not committed. If that fails, the file expires. */

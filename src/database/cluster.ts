@@ -23,7 +23,7 @@ import { partsOf } from '../core-ports/encoding/key.ts'
 import { coreJoin, coreMove, coreShare, type GivenJoin } from '../core-ports/join-options.ts'
 import { formerOf } from '../core-ports/link.ts'
 import { linkNames, optionsOf } from '../core-ports/option-names.ts'
-import { invalid, oneOf, shown } from '../core-ports/options.ts'
+import { invalid, oneOf, readDefaults, shown } from '../core-ports/options.ts'
 import { asPeer, forbiddenToGuests } from '../core-ports/peers-only.ts'
 import type {
   Backend,
@@ -109,11 +109,11 @@ export class ClusterFacade extends Handle implements Cluster {
     this.assertOpen()
     asPeer(this.core, 'join a room')
     const given = typeof first === 'string' ? { ...optionsOf(second, linkNames), link: first } : first
-    const leftMs = await this.joins.join(given, false)
+    const waitMs = Math.min(await this.joins.join(given, false), readDefaults.timeoutMs)
     if (given.onConflict === 'merge') return this.merges?.finished()
     // D40 refuses the edits on a screen with dropped data. The join has succeeded either way.
     if (given.onConflict === 'discard-local' && this.core.context.screen)
-      await unlessAborted(untilOnScreen(this.core, leftMs), given.signal, false).catch(() => {})
+      await unlessAborted(untilOnScreen(this.core, waitMs), given.signal, false).catch(() => {})
     // SEAL7. Until that merge ends, the screen has the former data.
     const isFollowing = formerOf(coreJoin(given).link).length > 0 && this.core.statusSnapshot().cluster.health === 'ok'
     if (isFollowing) await this.merges?.finished()

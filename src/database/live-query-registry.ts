@@ -8,7 +8,7 @@ import { bindContext } from '../base/async-context.ts'
 import { isDeletion } from '../base/deleted.ts'
 import { keyText } from '../base/key-map.ts'
 import { encodeValue } from '../core-ports/encoding/value-encode.ts'
-import { invalid, isArray, readOptions, shown } from '../core-ports/options.ts'
+import { invalid, isArray, readDefaults, shown } from '../core-ports/options.ts'
 import type { CoreSnapshot, CoreWrite, Data, Screen } from '../core-ports/ports.ts'
 import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import { roughOps } from '../raft-group/additions/addition.ts'
@@ -114,13 +114,13 @@ export function writeVisibly(core: Data, request: CoreWrite, after?: Promise<unk
 export const untilShown = (core: Data, version: string, untilMs: number): Promise<void> | undefined =>
   core.context.screen?.shows(undefined, version, untilMs)
 
-/** Waits until live results show the present data, after a join has replaced them. */
-export async function untilOnScreen(core: Data, msMax = Infinity): Promise<void> {
-  const local = readOptions({ consistency: 'local' })
-  const { name, version } = await core.snapshot(local)
+/** Waits until live results show the present data, after a join or an import has replaced them. */
+export async function untilOnScreen(core: Data, msMax = readDefaults.timeoutMs, read = readDefaults): Promise<void> {
+  const { name, version } = await core.snapshot({ ...read, consistency: 'local' })
   core.release(name)
-  const untilMs = timeoutClock(core.clock).now() + Math.min(msMax, local.timeoutMs)
-  await core.context.screen?.showsHistoryOf?.(name, untilMs)
+  const untilMs = timeoutClock(core.clock).now() + msMax
+  // During a merge, the screen may show the staged copy, whose history is not that of the store.
+  if (!read.isOfStore) await core.context.screen?.showsHistoryOf?.(name, untilMs)
   await untilShown(core, version, untilMs)
 }
 
