@@ -141,7 +141,7 @@ class DocumentsInTransaction extends Handle implements TransactionCollection<Fie
   private readonly definition: Definition
   private readonly reader: EntriesReader
   private readonly source: ReadSource
-  /** What `onLookup` has put in the place of the last lookup. */
+  /** What `onLookup` has put in the place of the last lookup, under strict or lenient rules. */
   private failure: Promise<never> | undefined
 
   constructor(part: Part, definition: Definition) {
