@@ -84,7 +84,7 @@ function showSeat(seat: HTMLButtonElement, till: Till, number: number, isRefused
 function sentence({ outcome, peer }: Till): string {
   if (peer.state === 'failed') return peer.problem
   if (peer.state === 'opening') return 'Opening …'
-  if (peer.state === 'closed') return 'Closed without a word to the others.'
+  if (peer.state === 'closed') return 'This till is closed.'
   if (isRefusal(outcome) || peer.isOnline) return resultOf(outcome)
   return `${peer.state === 'unplugged' ? 'Unplugged' : 'No leader in reach'}. What you choose now waits.`
 }
