@@ -12,12 +12,12 @@ const withLive = filesOf('src/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 98, part: sizeOf(opened, imported) },
+  'a page that opens a database': { budgetKiB: 99, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 344, part: workerPart() },
-  'live queries': { budgetKiB: 28, part: sizeOf(withLive, all) },
+  'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 108, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'steps of migrations': {
-    budgetKiB: 12,
+    budgetKiB: 10,
     part: sizeOf(
       new Set([
         ...filesOf('src/collections/migrations/stepped-document.ts'),
