@@ -20,7 +20,7 @@ const optionsOf = (upgrade?: object) => ({
     authenticate: rules.authenticate!,
     version: upgrade ? 2 : 1,
     collections: collectionsOf(undefined, upgrade) as never,
-    read: () => ({ things: true }),
+    read: () => ({ things: true as const }),
     write: { things: { collection: 'things', allow: () => true } },
   },
 })

@@ -12,7 +12,7 @@ import { timestamp } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { definitionsOf } from '../../../src/collections/schema/definitions.ts'
-import { type Intent, type Step, termsOf } from '../../../src/collections/write/intent.ts'
+import { type IntendedEdit, type Intent, termsOf } from '../../../src/collections/write/intent.ts'
 import { encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { encodeRange } from '../../../src/core-ports/encoding/range.ts'
 import { encodeValue } from '../../../src/core-ports/encoding/value-encode.ts'
@@ -168,11 +168,11 @@ async function received(rules: Rules, seed: number, isOther: boolean): Promise<R
   let serial = 0
   const intentOf = (): Intent => {
     const id = random.chance(0.7) ? 100 + random.below(100) : random.below(keysOfAKind)
-    const step = random.pick<Step>([
+    const step = random.pick<readonly [string, object]>([
       ['update', { version: 1, id, change: { owner: who } }],
       ['put', { version: 1, document: { id, owner: who, text: 'own' } }],
       ['delete', { id, names: { isBlind: random.chance(0.5) } }],
-    ])
+    ]) as IntendedEdit
     const intent = { collection: 'orders', terms: termsOf(definitionsOf(collections)[0]!), steps: [step] }
     const query = { where: random.chance(0.7) ? { text: `${marker}${random.below(10)}` } : { id } }
     const ids = random.chance(0.2) ? [encodeKey(id)] : undefined

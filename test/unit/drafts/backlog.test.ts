@@ -62,18 +62,18 @@ async function deviceWith(documents: number) {
 afterEach(() => void vi.restoreAllMocks())
 
 /** All that a preview answers. */
-function answersOf({ steps, calls, isBlocked }: Preview): string {
-  const ops = steps.within(undefined, undefined)
+function answersOf({ executions, calls, isBlocked }: Preview): string {
+  const ops = executions.within(undefined, undefined)
   const values = ops.flatMap(op => (op.type === 'put' && op.value.length > 0 ? [op.value] : []))
   const names = calls.flatMap(({ target }) => target?.name ?? [])
   return JSON.stringify({
     isBlocked,
-    hasWrites: steps.hasWrites,
+    hasWrites: executions.hasWrites,
     calls: calls.map(({ id }) => id),
-    steps: steps.slice().map(({ call, refusal }) => [call.id, refusal]),
-    writes: ops.map(op => `${op.key} ${op.type === 'put' && op.value} ${steps.get(op.key) === op}`),
-    authors: values.map(value => steps.authorOf(value.subarray(headOf(value, 0, value.length).from))?.id),
-    creators: names.map(name => [steps.creatorOf(name)?.call.id, steps.firstPutOf(name)?.id]),
+    executions: executions.slice().map(({ call, refusal }) => [call.id, refusal]),
+    writes: ops.map(op => `${op.key} ${op.type === 'put' && op.value} ${executions.get(op.key) === op}`),
+    authors: values.map(value => executions.authorOf(value.subarray(headOf(value, 0, value.length).from))?.id),
+    creators: names.map(name => [executions.creatorOf(name)?.call.id, executions.firstPutOf(name)?.id]),
   })
 }
 
