@@ -122,8 +122,8 @@ export function updateDraft(
   warnOfStripped(definition, withoutOperators(given))
   const schemaEffects = schemaEffectsOf(definition, change, agreed)
 
-  const notes = { ...onNames, uncommittedElements, fieldsWithDefault, objectDefaults, variantIssues, schemaEffects }
-  return { ...ofKind, version, id, change, notes, input: inputBehind(output, given) }
+  const notes = { uncommittedElements, fieldsWithDefault, objectDefaults, variantIssues, schemaEffects, ...onNames }
+  return { version, id, change, notes, input: inputBehind(output, given), ...ofKind }
 }
 
 function changeIn(definition: Definition, passed: unknown): Fields {

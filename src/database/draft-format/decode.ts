@@ -28,19 +28,22 @@ import {
 
 export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraft {
   const stored = untagged(fieldsIn(argument) ?? {})
-  const { version, id, document, change, orInsert, input, names, creators, claim } = stored
-  const dependencies = { creators: entriesIn(creators, isText), prediction: claim }
+  const { version, id, document, change, orInsert, input, names, claim: prediction } = stored
+  const creators = entriesIn(stored['creators'], isText)
   if (write === 'delete') {
     const isUnseen = fieldsIn(names)?.['isBlind'] === true
-    return { kind: write, version: isVersion(version) ? version : undefined, id, isUnseen, ...dependencies }
+    return { kind: write, version: isVersion(version) ? version : undefined, id, isUnseen, creators, prediction }
   }
   const fields = write === 'update' ? change : document
-  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, ...dependencies }
-  if (write === 'insert') return { kind: write, version, document: fields, ...dependencies }
-  const noted = { version, ...decodeNotes(stored), ...decodeBase(stored), ...dependencies }
-  if (write === 'put') return { kind: write, document: fields, ...noted }
-  const update = { id, change: fields, input: fieldsIn(input), ...noted }
-  return isFields(orInsert) ? { kind: 'upsert', orInsert, ...update } : { kind: 'update', ...update }
+  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, creators, prediction }
+  if (write === 'insert') return { kind: write, version, document: fields, creators, prediction }
+  const { notes, rawNames, mayLackVariants } = decodeNotes(stored)
+  const [base, hasBaseOnRequest] = [decodeBase(stored), stored['base'] === true]
+  const noted = { version, notes, rawNames, mayLackVariants, base, hasBaseOnRequest, creators, prediction }
+  // A spread would cost as much as all the rest.
+  if (write === 'put') return Object.assign(noted, { kind: write, document: fields })
+  const update = Object.assign(noted, { kind: write, id, change: fields, input: fieldsIn(input) })
+  return isFields(orInsert) ? { ...update, kind: 'upsert', orInsert } : update
 }
 
 /** `Draft.args`: what the caller has passed. A malformed or newer draft shows what it has. */
@@ -92,12 +95,14 @@ function decodeNotes({ names, parsing }: Fields) {
   return { notes, rawNames, mayLackVariants: notes.names.variants === undefined && left === undefined }
 }
 
-function decodeNames({ variants, ...lists }: Fields): SchemaNames {
+function decodeNames(lists: Fields): SchemaNames {
+  const { variants } = lists
   // Without one variant, the names of the others would count for its documents.
   if (isArray(variants) && !listOf(isVariant)(variants)) return { variants: [] }
   // Only steps parse these texts, and refuse a damaged one. Doing it here would cost each draft.
   const places = Object.keys(lists).filter(text => text.startsWith('['))
-  const names = Object.fromEntries(places.map(text => [text, entriesIn(lists[text], isText)]))
+  const names: Record<string, readonly string[]> = {}
+  for (const text of places) names[text] = entriesIn(lists[text], isText)
   return variants === undefined ? names : { ...names, variants: entriesIn(variants, isVariant) }
 }
 
@@ -107,13 +112,10 @@ function decodeSchemaEffects({ outputs = [], ignored = [], entered = [] }: Field
   return isWhole ? { outputs, ignored, variantDefaults: entered } : undefined
 }
 
-function decodeBase({ base, made, refused, undecided }: Fields): { base: Base; hasBaseOnRequest: boolean } {
+function decodeBase({ base, made, refused, undecided }: Fields): Base {
   const doubted = (names: unknown) => (isArray(names) ? names.filter(isText) : names ? true : undefined)
   const [document, outputs] = [fieldsIn(base), fieldsIn(made)]
-  return {
-    base: { document, outputs, refusedFields: doubted(refused), undecidedFields: doubted(undecided) },
-    hasBaseOnRequest: base === true,
-  }
+  return { document, outputs, refusedFields: doubted(refused), undecidedFields: doubted(undecided) }
 }
 
 type Guard<T> = (value: unknown) => value is T
