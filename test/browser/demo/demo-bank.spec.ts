@@ -63,7 +63,7 @@ test('without a mouse, each control is one stop, says what it does, and keeps th
   const slider = page.getByTestId('past')
   // It reaches back as far as the transfers so far.
   await expect.poll(async () => Number(await slider.getAttribute('max')), { timeout: 60_000 }).toBeGreaterThan(2)
-  await page.getByRole('link', { name: 'Cluster' }).focus()
+  await page.getByRole('link', { name: 'Engine' }).focus()
   for (const next of ['crash', 'run', 'past']) {
     await page.keyboard.press('Tab')
     await expect(page.getByTestId(next)).toBeFocused()
