@@ -1,0 +1,29 @@
+/** What `useField` may use of a draft, beyond its public members. A copy in a list has none. */
+
+/** What a draft tells its field once live results have it, and whenever this changes. */
+export interface FieldPreview {
+  /** Why the preview fails: the error of its run, with `issues`. The same one while that lasts. */
+  readonly error: Error | undefined
+  /** No draft can be sent now, so no better answer will come soon. */
+  readonly isCutOff: boolean
+}
+
+export interface FieldDraft {
+  /**
+   * Makes this draft a keystroke of a field, so that a later one may replace it.
+   *
+   * If the draft is refused, `committed` rejects before live results lose its text.
+   * @param run The same object for all keystrokes whose texts build on each other.
+   * @param onPreview Called only after `kept`, and while the draft is undecided.
+   */
+  joinField(run: object, onPreview: (preview: FieldPreview) => void): void
+  /**
+   * The `from` of the next keystroke: the parsed `to` of this draft, or its own `from` if it was
+   * refused. Undefined if it has no `editText`. Of several, this is the first one's.
+   */
+  readonly nextFrom: string | undefined
+  /** As `nextFrom`, for the text that was passed as `editText(from, to)`, among several. */
+  nextFromOf(from: string, to: string): string | undefined
+  /** The draft was made on other data than the database has now (D40, D41). */
+  readonly isOfOtherData: boolean
+}
