@@ -22,6 +22,7 @@ export {
   deriveFields,
   dropField,
   type ErrorCode,
+  editText,
   type GuestLimits,
   getManyKeysMax,
   type Issue,

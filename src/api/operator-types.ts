@@ -16,6 +16,12 @@ export interface Patch<F> {
 }
 
 /**
+ * What `editText` returns. It is typed as a string, so that it fits wherever a change takes one. At
+ * run time it is an operator, and converting it to a string throws.
+ */
+export type TextEdit = string & { readonly '~editText': true }
+
+/**
  * The type of an operand. Where the call stands at a field, it is what that field expects, so that
  * the compiler completes names and refuses unknown ones.
  */

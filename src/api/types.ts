@@ -691,3 +691,4 @@ export interface DatabaseInfo {
   /** Browsers: the storage of a separate tab, whose data are not those that the tabs share. */
   readonly slot?: number
 }
+export type { TextEdit } from './operator-types.ts'

@@ -2,7 +2,7 @@
  * The operators of `update`, as an app creates them. A page loads this file before `open`, so it
  * imports no code, and `update` checks the operands (`schema/operators.ts`).
  */
-import type { ArrayOperator, Increment, Operand, Patch } from '../api/operator-types.ts'
+import type { ArrayOperator, Increment, Operand, Patch, TextEdit } from '../api/operator-types.ts'
 import type { OperatorKind } from '../core-ports/encoding/operator.ts'
 
 type Elements<Expected, Given extends unknown[]> = [Expected] extends [never] ? Given : Expected[]
@@ -68,3 +68,25 @@ export const arrayRemove = <Expected = never, E extends unknown[] = never>(
 export const patch = <Expected = never, F extends object = never>(
   fields: Operand<NoInfer<Expected>, F>,
 ): Patch<Operand<Expected, NoInfer<F>>> => operator('patch', fields)
+
+/**
+ * Changes a text in `update`, and keeps what others have changed in it meanwhile. Where both have
+ * changed the same words, both versions of those lines stay. A missing field gets `to`.
+ * @param from The text as you have read it.
+ * @param to The text with your changes.
+ * @example
+ * ```ts
+ * import { editText } from 'harmonydb'
+ *
+ * db.draft.tasks.update('milk', { title: editText('Buy milk', 'Buy oat milk') })
+ * ```
+ */
+export const editText = (from: string, to: string): TextEdit =>
+  Object.defineProperties(operator('editText', { from, to }), {
+    toString: { value: refuseConversion },
+    toJSON: { value: refuseConversion },
+  })
+
+function refuseConversion(): never {
+  throw new TypeError('editText() is an operator, not a string; pass it to update as it is')
+}

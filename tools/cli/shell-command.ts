@@ -11,6 +11,7 @@ import {
   arrayRemove,
   arrayUnion,
   type Database,
+  editText,
   HarmonyError,
   increment,
   isHarmonyError,
@@ -91,7 +92,7 @@ function withDatabase(repl: REPLServer, names: Names): REPLServer {
     value: () => "Database: try await db.get('a'), db.status() or db.cluster.members()",
   })
   Object.defineProperty(names.db, 'collections', { value: explained(names.db.collections) })
-  Object.assign(repl.context, { ...names, isHarmonyError, anyOf, increment, arrayUnion, arrayRemove, patch })
+  Object.assign(repl.context, { ...names, isHarmonyError, anyOf, increment, arrayUnion, arrayRemove, patch, editText })
   return repl
 }
 

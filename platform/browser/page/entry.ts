@@ -11,7 +11,7 @@ export {
   keepMutators,
   renameField,
 } from '../../../src/collections/migrations/define.ts'
-export { arrayRemove, arrayUnion, increment, patch } from '../../../src/collections/operators.ts'
+export { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/collections/operators.ts'
 export { anyOf } from '../../../src/collections/query/any-of.ts'
 export {
   batchBytesMax,

@@ -154,7 +154,7 @@ function* withChange(definition: Definition, current: Fields, change: Fields): C
   const operated = Object.keys(change).filter(name => isOperator(change[name]))
   if (operated.length === 0) return estimate
   try {
-    const document = yield* changedDocument(definition, current, picked(change, operated), {})
+    const document = yield* changedDocument(definition, current, picked(change, operated), { isDrafted: true })
     return { ...estimate, ...picked(document, operated) }
   } catch (error) {
     // The document may be valid only with the rest of the write, whose run checks it.

@@ -11,7 +11,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { editsText, isOperator } from '../../core-ports/encoding/operator.ts'
 import { invalid } from '../../core-ports/options.ts'
 import {
   type ChangingDraft,
@@ -93,6 +93,8 @@ const ifStored = (plain: Edit, decide: (current: Fields, stored?: StoredBytes) =
 
 function editOverMigrate(definition: Definition, draft: ChangingDraft, defaults: DefaultsIn | undefined): Soon<Edit> {
   assert(draft.version < stepsStartAt(definition), 'only a draft from before the first steps needs migrate')
+  if (draft.kind === 'update' && editsText(draft.change))
+    throw invalid(`editText() cannot be carried over the migrate function of "${definition.name}"; edit the text again`)
   const migrating = (plain: Edit): Edit =>
     ifStored(plain, async (current, stored) => {
       const { documentAfter } = await lazyOverMigrate.load()
@@ -112,7 +114,7 @@ function presentEdit(definition: Definition, draft: ChangingDraft, defaults?: De
   const editOf = (given: Fields, run?: Run, ofRun = defaults): Edit =>
     draft.kind === 'put'
       ? replacedOf(definition, given)
-      : updateOf(definition, draft.id, given, ofRun, { ...run, ...ofSteps })
+      : updateOf(definition, draft.id, given, ofRun, { ...run, ...ofSteps, isDrafted: true })
   return ifStored(editOf(fields), current => {
     // The call may have drawn a default for another variant than the stored one.
     const isOfVariant = (place: Place, name: string): boolean => {

@@ -2,6 +2,7 @@
 
 import { unwrap } from '../../base/errors.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
+import { editsText } from '../../core-ports/encoding/operator.ts'
 import { encodeDraft } from '../../database/draft-format/encode.ts'
 import type { StoredArgument } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
@@ -24,7 +25,7 @@ export function intendedEdit(
     if (kind === 'delete') return deletionOf(id)
     if (hasFallback) return undefined
     if (kind === 'put') return [kind, encodeDraft(putDraft(definition, likely!, recent))]
-    return change && ['update', updateArgument(definition, id, change, recent)]
+    return change && [editsText(change) ? 'editText' : 'update', updateArgument(definition, id, change, recent)]
   } catch {
     return undefined
   }
@@ -36,6 +37,7 @@ export function queryIntentOf(definition: Definition, { kind, query, change }: Q
   const intent = { collection: definition.name, terms: termsOf(definition, query), query }
   if (kind === 'deleteMany') return { ...intent, steps: [deletionOf(0)] }
   try {
+    if (editsText(change as Fields)) return undefined
     const argumentOf = () => updateArgument(definition, 0, change as Fields, new RecentDocuments())
     const argument = argumentOf()
     // What the schema draws, such as the id of a new element, is drawn for each document.

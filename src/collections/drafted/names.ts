@@ -4,7 +4,7 @@
  * and the run chooses among them.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isOperator, operandsOf } from '../../core-ports/encoding/operator.ts'
+import { isOperator, isTextEdit, operandsOf } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Notes, OtherVariantFields, SchemaNames, Tags, Variant } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
@@ -31,6 +31,7 @@ function variantsOf(definition: Definition, change: Fields, which?: 'all'): Vari
   const visit = (shapes: readonly Shape[], passed: unknown, place: Place, outer: Tags | undefined): void => {
     const isPartial = place.length === 0 || isPatch(passed)
     if ((!isPartial && outer === undefined) || place.length > depthMax || shapes.length === 0) return
+    if (isTextEdit(passed)) return
     const value = isOperator(passed) ? passed.operand : passed
     if (isArray(value)) for (const [i, one] of value.entries()) visit(tree.inside(shapes, i), one, place, outer)
     if (!isRecord(value)) return

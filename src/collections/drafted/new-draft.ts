@@ -7,7 +7,7 @@
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { equalBytes } from '../../base/bytes.ts'
-import { isOperator, operandsOf } from '../../core-ports/encoding/operator.ts'
+import { isOperator, operandsOf, withPlainTexts } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { PendingChanges } from '../../database/collection-layer.ts'
 import {
@@ -30,6 +30,7 @@ import { isOfType } from '../schema/field-types.ts'
 import { withParsedKeys } from '../schema/map-keys.ts'
 import { takenChange, withoutOperators } from '../schema/operators.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
+import { withTextEdits } from '../schema/text-edits.ts'
 import { carriedOut, invalidDocument, issueOf, resultAtOnce } from '../schema/validation.ts'
 import { insertOf } from '../write/edits.ts'
 import { assertFields } from '../write/upsert.ts'
@@ -106,15 +107,19 @@ export function updateDraft(
   encodeId(id, key)
   if (kind === 'upsert') assertFields(passed)
   const seen = seenIn(recent, definition, id)
-  const given = withParsedKeys(definition, changeIn(definition, passed), seen)
+  const taken = withParsedKeys(definition, changeIn(definition, passed), seen)
+  const given = withPlainTexts(taken)
   const agreed = new Map<string, unknown>()
   const output = outputOf(definition, id, given, seen, agreed)
-  const change = { ...given, ...output }
+  const change = withTextEdits(definition, taken, { ...given, ...output })
 
   const uncommittedElements = uncommittedElementsIn(change, seen, () => pending(documentName(name, id)))
   const fieldsWithDefault = fieldsWithDefaultIn(definition, change)
-  const objectDefaults = objectDefaultsOf(definition, id, change, seen)
-  const ofKind = kind === 'upsert' ? { kind, orInsert: orInsertOf(definition, id, change, objectDefaults) } : { kind }
+  const objectDefaults = objectDefaultsOf(definition, id, withPlainTexts(change), seen)
+  const ofKind =
+    kind === 'upsert'
+      ? { kind, orInsert: orInsertOf(definition, id, withPlainTexts(change), objectDefaults) }
+      : { kind }
   const onNames = notesOnNames(definition, 'update', id, change, recent)
   const { variants = [] } = onNames.names
   assertChange(definition, id, given, variants)
@@ -197,6 +202,7 @@ function isCertain(issue: StandardSchemaV1.Issue, value: unknown, [step, ...rest
       return isOfType(issue)
     case 'arrayRemove':
     case 'increment':
+    case 'editText':
       return false
   }
 }

@@ -1,5 +1,5 @@
 /** Finds the parts of a document or a change that the path of a step leads to. */
-import { isOperator, operatorOf } from '../../core-ports/encoding/operator.ts'
+import { isOperator, isTextEdit, operatorOf } from '../../core-ports/encoding/operator.ts'
 import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
@@ -7,14 +7,14 @@ import { isRecord, type Path } from '../format/values.ts'
 import type { StepPath } from '../migrations/steps.ts'
 import type { Place } from '../schema/watched-fields.ts'
 
-/** Replaces each value at this path. An operator stands for its operand. */
+/** Replaces each value at this path. An operator stands for its operand, except `editText`. */
 export function mapAt<T>(
   value: T,
   path: StepPath,
   map: (part: unknown, place: Place) => unknown,
   place: Place = [],
 ): T {
-  if (value === undefined) return value
+  if (value === undefined || isTextEdit(value)) return value
   if (isOperator(value)) return operatorOf(value.kind, mapAt(value.operand, path, map, place)) as T
   if (path.length === 0) return map(value, place) as T
   const [name, ...rest] = path

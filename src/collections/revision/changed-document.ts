@@ -4,7 +4,7 @@
  *
  * K21  Each declared field that an update names has the value that it meant, or the update fails.
  */
-import { isOperator, type Operator, operatedTypes } from '../../core-ports/encoding/operator.ts'
+import { editsText, isOperator, isTextEdit, type Operator, operatedTypes } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { fieldOf, isRecord, isSame, type Path, valueAt, withValueAt } from '../format/values.ts'
@@ -16,6 +16,7 @@ import { withParsedKeys } from '../schema/map-keys.ts'
 import { isPatch, mapChange, merged, operated, refusal, transformed, ValueSet } from '../schema/operators.ts'
 import { drawnIn, fallbacksAt, hasFallback, isFallbackAt, parsersAt, withStripped } from '../schema/parts.ts'
 import { warnOfStripped } from '../schema/stripped-fields.ts'
+import { withParsedTexts } from '../schema/text-edits.ts'
 import { type Coroutine, probed, validated } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import { assertRemoved } from './element-ids.ts'
@@ -27,6 +28,8 @@ import { missingIn } from './unknown-fields.ts'
 /** What a run knows beside the document and the change. */
 export interface Run {
   readonly defaults?: DefaultsIn | undefined
+  /** The call of a draft has parsed the `to` of each `editText` (D10). */
+  readonly isDrafted?: boolean
   /** Adds the fields of the input that only the author of a draft declares (D17). */
   withAuthors?(output: Fields, input: Fields): Fields
   /** For the `arrayRemove` at this place. */
@@ -61,7 +64,7 @@ const dropped = "is not in the schema's output; check its name and its value, or
 
 const kindOf = ({ passed }: Named) => (isOperator(passed) ? passed.kind : undefined)
 
-interface Update extends Required<Omit<Run, 'defaults' | 'once'>> {
+interface Update extends Required<Omit<Run, 'defaults' | 'once' | 'isDrafted'>> {
   readonly definition: Definition
   readonly stored: Fields
   /** The stored document with the plain values of the change, and so with its new tags. */
@@ -84,7 +87,8 @@ const inputWith = (update: Update, others?: ReadonlyMap<Named, unknown>): Fields
  * @throws VALIDATION
  */
 export function* changedDocument(definition: Definition, stored: Fields, taken: Fields, run: Run): Coroutine<Fields> {
-  const change = withParsedKeys(definition, taken, () => stored)
+  const keyed = withParsedKeys(definition, taken, () => stored)
+  const change = run.isDrafted || !editsText(keyed) ? keyed : yield* withParsedTexts(definition, stored, keyed)
   const ofMutator: Doubt = (operand, isCurrent) =>
     !isCurrent && isRecord(operand) && run.defaults?.defaults.author?.isOlder(definition.name)
       ? ofOlderVersion('an older version')
@@ -210,7 +214,11 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Coroutine<F
       throw refusal(definition, place, isDeclared ? dropped : undeclared)
     }
     if (isSame(value, output)) continue
-    if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
+    if (isTextEdit(passed)) {
+      if (typeof output !== 'string') throw refusal(definition, place, transformed)
+      if (value !== passed.operand.to && (yield* isFallbackAt(definition, place, input, output)))
+        throw refusal(definition, place, 'would be invalid once merged, and get its fallback; edit the stored text')
+    } else if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
       throw refusal(definition, place, transformed)
     if (!agree(value, output)) normalized.set(one, output)
     if (kind === 'arrayUnion') corrected.set(one, distinct(stored, one, output as []))

@@ -3,6 +3,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
+import { mergeText } from '../../base/text-merge.ts'
 import {
   isOperator,
   isOperatorKind,
@@ -10,6 +11,8 @@ import {
   type Operator,
   operatedTypes,
   operatorOf,
+  type TextOperand,
+  textEditsMax,
 } from '../../core-ports/encoding/operator.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
@@ -73,6 +76,7 @@ export const transformed = 'the schema transforms this field, so it takes no ope
  * @throws VALIDATION for an operator that is wrong whatever the document is.
  */
 export function takenChange(definition: Definition, change: object): Fields {
+  let texts = 0
   const taken = (value: unknown, place: Place): unknown => {
     const refuse = (why: string): never => {
       throw refusal(definition, place, why)
@@ -86,7 +90,9 @@ export function takenChange(definition: Definition, change: object): Fields {
     if (place.length > valueDepthMax) refuse(`patch() is nested more than ${valueDepthMax} deep`)
     if (!isOperatorKind(kind)) refuse(`${kind}() is of a newer copy of the package than this database`)
     const expected = expectedOperand(value)
-    if (expected !== undefined) refuse(`${kind}() takes ${expected}, not ${shown(operand)}`)
+    if (expected !== undefined) refuse(`${kind}() takes ${expected}, not ${shownOperand(value)}`)
+    if (kind === 'editText' && ++texts > textEditsMax)
+      refuse(`an update takes editText() at most ${textEditsMax} times; split it`)
     if (fieldsOf(definition).hasTransform(place)) refuse(transformed)
     if (kind !== 'patch') return operatorOf(kind, copy(operand))
     return operatorOf(
@@ -114,13 +120,26 @@ function expectedOperand({ kind, operand }: Operator): string | undefined {
       return isArray(operand) ? undefined : 'elements'
     case 'object':
       return isRecord(operand) ? undefined : 'an object with the changed fields'
+    case 'text':
+      return textsIn(operand).every(one => typeof one === 'string') ? undefined : 'two strings'
   }
 }
+
+const textsIn = (operand: unknown): unknown[] => [fieldOf(operand, 'from'), fieldOf(operand, 'to')]
+
+const shownOperand = ({ kind, operand }: Operator): string =>
+  shown(kind === 'editText' ? textsIn(operand).find(one => typeof one !== 'string') : operand)
+
+/**
+ * For all merges of one update, because hosts run them for guests. Beyond it, the update is refused:
+ * a coarser merge would make one text's result depend on the others.
+ */
+const comparisonsMax = 300_000
 
 /**
  * The change with values in the place of its operators. Patches stay.
  * @param onValue Is called for each value, in the order of `mapChange`.
- * @throws VALIDATION if a stored value has another type.
+ * @throws VALIDATION if a stored value has another type, or if there is too much text to merge.
  */
 export function operated(
   definition: Definition,
@@ -128,6 +147,7 @@ export function operated(
   change: unknown,
   onValue?: (place: Place, passed: unknown, value: unknown) => void,
   within: Place = [],
+  work = { comparisons: 0 },
 ): Fields {
   const resultOf = ({ kind, operand }: Operator, found: unknown, place: Place): unknown => {
     const wrongType = (type: string) =>
@@ -139,7 +159,20 @@ export function operated(
     switch (kind) {
       case 'patch':
         if (found !== undefined && !isRecord(found)) throw wrongType('an object')
-        return operatorOf(kind, operated(definition, found, operand, onValue, place))
+        return operatorOf(kind, operated(definition, found, operand, onValue, place, work))
+      case 'editText': {
+        if (found !== undefined && typeof found !== 'string') throw wrongType('a string')
+        const { from, to } = operand as TextOperand
+        return mergeText(from, to, found ?? from, comparisons => {
+          work.comparisons += comparisons
+          if (work.comparisons > comparisonsMax)
+            throw refusal(
+              definition,
+              place,
+              'has changed, and this update has too much text to merge; edit the stored text',
+            )
+        })
+      }
       case 'increment': {
         if (found === undefined) return operand
         if (typeof found !== typeof operand) throw wrongType(`a ${typeof operand}`)

@@ -6,7 +6,7 @@
  */
 
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { isOperator } from '../../core-ports/encoding/operator.ts'
+import { isOperator, withPlainTexts } from '../../core-ports/encoding/operator.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import { TransactionDefaults } from '../../database/transaction/defaults.ts'
 import type { Fields } from '../format/layout.ts'
@@ -39,7 +39,7 @@ export function assertFields(change: unknown): void {
 export function upsertOf(definition: Definition, id: unknown, given: unknown, defaults?: DefaultsIn): Soon<Edit> {
   assertFields(given)
   const update = updateOf(definition, id, given, defaults)
-  const change = update.change!
+  const change = withPlainTexts(update.change!)
   function* upserting(): Coroutine<Edit> {
     const checked = yield* newDocument(definition, id, change, defaults && unrecorded(defaults))
     // Only the branch that runs records its defaults, so the other one inherits them in a rerun.
@@ -70,7 +70,7 @@ const unrecorded = ({ defaults: { author }, space }: DefaultsIn): DefaultsIn => 
 /**
  * The document that an upsert inserts: the id and the plain values with their defaults, and the
  * operators applied to that.
- * @param change From `takenChange`.
+ * @param change From `takenChange`, with plain texts.
  * @throws VALIDATION
  */
 export function* newDocument(

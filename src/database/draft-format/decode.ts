@@ -11,12 +11,20 @@
  *   up to 0.6   `parsing`               `notes.schemaEffects` is undefined, and `base.outputs` stands in
  */
 import { isPlainObject } from '../../core-ports/encoding/intrinsics.ts'
-import { isOperatorKind, operatedTypes, operatorOf } from '../../core-ports/encoding/operator.ts'
+import {
+  isOperatorKind,
+  operatedTypes,
+  operatorOf,
+  textEditsMax,
+  withPlainTexts,
+} from '../../core-ports/encoding/operator.ts'
 import { valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { isArray } from '../../core-ports/options.ts'
+import { decodeSplice } from './splice.ts'
 import {
   type Base,
   type DecodedDraft,
+  type DraftedText,
   type DraftedWrite,
   type Fields,
   formatTags,
@@ -27,38 +35,49 @@ import {
 } from './types.ts'
 
 export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraft {
-  const stored = untagged(fieldsIn(argument) ?? {})
-  const { version, id, document, change, orInsert, input, names, claim: prediction } = stored
-  const creators = entriesIn(stored['creators'], isText)
+  const texts: DraftedText[] = []
+  const stored = untagged(fieldsIn(argument) ?? {}, texts)
+  const { version, id, document, change, orInsert, input, names, creators, claim } = stored
+  const dependencies = { creators: entriesIn(creators, isText), prediction: claim }
   if (write === 'delete') {
     const isUnseen = fieldsIn(names)?.['isBlind'] === true
     return { kind: write, version: isVersion(version) ? version : undefined, id, isUnseen, creators, prediction }
   }
   const fields = write === 'update' ? change : document
-  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, creators, prediction }
-  if (write === 'insert') return { kind: write, version, document: fields, creators, prediction }
-  const { notes, rawNames, mayLackVariants } = decodeNotes(stored)
-  const [base, hasBaseOnRequest] = [decodeBase(stored), stored['base'] === true]
-  const noted = { version, notes, rawNames, mayLackVariants, base, hasBaseOnRequest, creators, prediction }
-  // A spread would cost as much as all the rest.
-  if (write === 'put') return Object.assign(noted, { kind: write, document: fields })
-  const update = Object.assign(noted, { kind: write, id, change: fields, input: fieldsIn(input) })
-  return isFields(orInsert) ? { ...update, kind: 'upsert', orInsert } : update
+  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, ...dependencies }
+  if (write === 'insert') return { kind: write, version, document: fields, ...dependencies }
+  const noted = { version, ...decodeNotes(stored), ...decodeBase(stored), ...dependencies }
+  if (write === 'put') return { kind: write, document: fields, ...noted }
+  const update = { id, change: fields, input: fieldsIn(input), texts, ...noted }
+  return isFields(orInsert) ? { kind: 'upsert', orInsert, ...update } : { kind: 'update', ...update }
 }
 
-/** `Draft.args`: what the caller has passed. A malformed or newer draft shows what it has. */
+/**
+ * `Draft.args`: what the caller has passed, with `to` for an `editText`. A malformed or newer
+ * draft shows what it has.
+ */
 export function passedArgument(argument: unknown): unknown {
   if (!isFields(argument)) return argument
-  const { names: _, creators: __, claim: ___, parsing: ____, input, ...passed } = untagged(argument)
+  const { names: _, creators: __, claim: ___, parsing: ____, input, ...passed } = untagged(argument, [])
+  if (isFields(passed['change'])) passed['change'] = withPlainTexts(passed['change'])
   return isFields(input) ? { ...passed, change: { ...fieldsIn(passed['change']), ...input } } : passed
 }
 
-/** Restores the version, the operators and `orInsert`. If one is damaged, there is no `change`. */
-function untagged(stored: Fields): Fields {
-  const isUpsert = stored['version'] === formatTags.upsert
-  if (!(isUpsert || stored['version'] === formatTags.operators) || !isFields(stored['operators'])) return stored
+/**
+ * Restores the version, the operators and `orInsert`. If one is damaged, there is no `change`.
+ * @param texts Gets each `editText`.
+ */
+function untagged(stored: Fields, texts: DraftedText[]): Fields {
+  const hasTexts = stored['version'] === formatTags.text
+  const isUpsert = hasTexts ? stored['orInsert'] !== undefined : stored['version'] === formatTags.upsert
+  if (!(hasTexts || isUpsert || stored['version'] === formatTags.operators) || !isFields(stored['operators']))
+    return stored
   const { schemaVersion, operators, change, orInsert, ...rest } = stored
-  const update = { ...rest, version: schemaVersion, change: withOperators(change, operators) }
+  const update = {
+    ...rest,
+    version: schemaVersion,
+    change: withOperators(change, operators, hasTexts ? texts : undefined),
+  }
   if (!isUpsert) return update
   if (!isFields(orInsert) || !isFields(change)) return { ...update, change: undefined }
   const shared = new Map(Object.entries(change))
@@ -66,12 +85,26 @@ function untagged(stored: Fields): Fields {
   return { ...update, orInsert: Object.fromEntries(fields) }
 }
 
-function withOperators(operands: unknown, operators: unknown): Fields | undefined {
+/** @param texts Undefined in a format that has none. */
+function withOperators(
+  operands: unknown,
+  operators: unknown,
+  texts: DraftedText[] | undefined,
+  within: readonly string[] = [],
+): Fields | undefined {
   if (!isFields(operands) || !isFields(operators)) return undefined
   const fields = new Map(Object.entries(operands))
   for (const [name, stored] of Object.entries(operators)) {
-    const kind = isOperatorKind(stored) ? stored : 'patch'
-    const operand = kind === 'patch' ? withOperators(fields.get(name), stored) : fields.get(name)
+    if (isArray(stored)) {
+      const [text, after] = [decodeSplice(fields.get(name), stored), stored[3]]
+      if (text === undefined || texts === undefined || texts.length === textEditsMax) return undefined
+      texts.push({ place: [...within, name], ...text, ...(isText(after) && { after }) })
+      fields.set(name, operatorOf('editText', text))
+      continue
+    }
+    const kind = isOperatorKind(stored) && stored !== 'editText' ? stored : 'patch'
+    const operand =
+      kind === 'patch' ? withOperators(fields.get(name), stored, texts, texts && [...within, name]) : fields.get(name)
     if (operand === undefined || (operatedTypes[kind] === 'list' && !isArray(operand))) return undefined
     fields.set(name, operatorOf(kind, operand))
   }

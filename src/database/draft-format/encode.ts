@@ -7,11 +7,23 @@
  * D37  The same holds for code that knows no upsert, which would take it for an update. An upsert
  *      has another such `version`, and `orInsert`: the document for a run that finds none. A field
  *      that is `undefined` there has its value in `change`, so that a large one is stored once.
+ *
+ * An update or upsert with `editText` has a third such `version`. `change` has `to`. In place of a
+ * kind, `operators` has a list: the splice that gives `from`, and then `after`, if there is one.
  */
-import { isOperator, operandsOf } from '../../core-ports/encoding/operator.ts'
+import {
+  editsText,
+  isOperator,
+  isTextEdit,
+  type Operator,
+  operandsOf,
+  withPlainTexts,
+} from '../../core-ports/encoding/operator.ts'
+import { spliceOf } from './splice.ts'
 import {
   type Base,
   type Dependencies,
+  type DraftedText,
   type Fields,
   formatTags,
   type Notes,
@@ -51,15 +63,25 @@ export function withBase(argument: unknown, base: Base | 'on request'): StoredAr
   return stored({ ...(argument as object), base: document, made: outputs, ...doubts })
 }
 
+/** Stores another `from` and `after` for some of the texts that the decoder has found here. */
+export function withTexts(argument: unknown, texts: readonly DraftedText[]): StoredArgument {
+  const replaced = (outer: unknown, [name, ...rest]: readonly string[], text: DraftedText): object =>
+    name === undefined
+      ? [...spliceOf(text), ...(text.after === undefined ? [] : [text.after])]
+      : { ...(outer as Fields), [name]: replaced((outer as Fields)[name], rest, text) }
+  return stored(texts.reduce((one, text) => replaced(one, ['operators', ...text.place], text), argument as object))
+}
+
 function encodeUpdate(draft: UpdateDraft | UpsertDraft): object {
   const { version, id, change, notes } = draft
   // Release 0.6 compares `names` with its own, so later notes lie beside them.
   const beside = notes.schemaEffects && { parsing: encodeSchemaEffects(notes.schemaEffects) }
   const plain = { version, id, change: operandsOf(change), names: encodeNotes(notes), ...beside }
   const tagged = { schemaVersion: version, operators: kindsOf(change) }
+  const tag = formatTags[editsText(change) ? 'text' : draft.kind === 'upsert' ? 'upsert' : 'operators']
   if (draft.kind === 'upsert')
-    return { ...plain, version: formatTags.upsert, orInsert: withoutShared(draft), ...tagged }
-  return Object.values(change).some(isOperator) ? { ...plain, version: formatTags.operators, ...tagged } : plain
+    return { ...plain, version: tag, orInsert: withoutShared(draft.orInsert, withPlainTexts(change)), ...tagged }
+  return Object.values(change).some(isOperator) ? { ...plain, version: tag, ...tagged } : plain
 }
 
 /** The stored `names`, which `collections/legacy/` reads as they are. */
@@ -81,12 +103,15 @@ export const encodeSchemaEffects = ({ outputs, ignored, variantDefaults: entered
 
 const kindsOf = (change: object): Fields =>
   Object.fromEntries(
-    Object.entries(change).flatMap(([name, value]) =>
-      isOperator(value) ? [[name, value.kind === 'patch' ? kindsOf(value.operand as Fields) : value.kind]] : [],
-    ),
+    Object.entries(change).flatMap(([name, value]) => (isOperator(value) ? [[name, kindOf(value)]] : [])),
   )
 
-const withoutShared = ({ orInsert, change }: UpsertDraft): Fields =>
+function kindOf(operator: Operator): unknown {
+  if (isTextEdit(operator)) return spliceOf(operator.operand)
+  return operator.kind === 'patch' ? kindsOf(operator.operand as Fields) : operator.kind
+}
+
+const withoutShared = (orInsert: Fields, change: Fields): Fields =>
   Object.fromEntries(
     Object.entries(orInsert).map(([name, value]) => [name, Object.is(value, change[name]) ? undefined : value]),
   )

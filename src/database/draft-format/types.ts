@@ -127,6 +127,15 @@ export interface PutDraft extends Noted {
   readonly document: Fields
 }
 
+/** One `editText` of a change. */
+export interface DraftedText {
+  readonly place: Place
+  readonly from: string
+  readonly to: string
+  /** The id of the draft that this text continues. Hosts ignore it. */
+  readonly after?: string | undefined
+}
+
 export interface UpdateDraft extends Noted {
   readonly kind: 'update'
   readonly id: unknown
@@ -134,6 +143,8 @@ export interface UpdateDraft extends Noted {
   readonly change: Fields
   /** What the caller has passed in place of such an output, for `Draft.args`. */
   readonly input?: Fields | undefined
+  /** The decoder lists them. The encoder reads `change` instead, and `withTexts` stores `after`. */
+  readonly texts?: readonly DraftedText[]
 }
 
 export interface UpsertDraft extends Omit<UpdateDraft, 'kind'> {
@@ -164,6 +175,9 @@ export interface MalformedDraft extends Dependencies {
 
 export type DecodedDraft = WriteDraft | MalformedDraft
 
+export const textsOf = (draft: DecodedDraft | undefined): readonly DraftedText[] =>
+  (draft !== undefined && 'texts' in draft && draft.texts) || []
+
 /** The document of an insert or a put, or the change of an update or an upsert. */
 export const writtenFields = (draft: DecodedDraft): Fields =>
   'document' in draft ? draft.document : 'change' in draft ? draft.change : {}
@@ -173,4 +187,8 @@ export const documentId = (draft: DecodedDraft, key: string): unknown =>
   'document' in draft ? draft.document[key] : draft.id
 
 /** A stored `version` with one of these values names a format (`encode.ts`). */
-export const formatTags = { operators: Number.MAX_SAFE_INTEGER, upsert: Number.MAX_SAFE_INTEGER - 1 } as const
+export const formatTags = {
+  operators: Number.MAX_SAFE_INTEGER,
+  upsert: Number.MAX_SAFE_INTEGER - 1,
+  text: Number.MAX_SAFE_INTEGER - 2,
+} as const

@@ -24,12 +24,14 @@ import { strictQuery } from '../../collections/write/by-query/strict-query.ts'
 import { type Intent, type Matches, termsOf } from '../../collections/write/intent.ts'
 import { guestResultsMax } from '../../collections/write/write.ts'
 import { conflict } from '../../core-ports/conflicts.ts'
+import { withPlainTexts } from '../../core-ports/encoding/operator.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type { PackedEntries } from '../../core-ports/entries.ts'
 import { batchOpsMax } from '../../core-ports/limits.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import { decodeDraft } from '../../database/draft-format/decode.ts'
+import { textsOf } from '../../database/draft-format/types.ts'
 import type { ReadSource } from '../../database/reader.ts'
 import { bytesOf } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
@@ -96,9 +98,11 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
   const place = await placeOf(tx, documents, collection)
   if (terms !== termsOf(place.definition, query) || steps.length > guestResultsMax) throw declined()
   const drafts = steps.map(([write, argument]) => {
-    if (!['put', 'update', 'delete'].includes(write)) throw declined()
-    return decodeDraft(write, argument)
+    if (!['put', 'update', 'delete', 'editText'].includes(write)) throw declined()
+    return decodeDraft(write === 'editText' ? 'update' : write, argument)
   })
+  // Each update has a budget for its merges, so a request gets to run only one that has texts.
+  if (query !== undefined && textsOf(drafts[0]).length > 0) throw declined()
   const all = query === undefined ? drafts : (await selected(place, intent, run)).map(id => ({ ...drafts[0]!, id }))
   const ops: CoreOp[] = []
   const checks: WriteCheck[] = []
@@ -114,6 +118,7 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
     if (before === undefined) checks.push(check)
     // The next edit could hide that this one crosses a bound. The page sends the rest again.
     if (query === undefined && movesBounded(place.definition, ran)) break
+    if (textsOf(draft).length > 0) break
   }
   // The schema of the host has the last word on the stored document.
   const documentsAfter = () =>
@@ -128,7 +133,9 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
 /** A default may depend on where it runs, as the current user does. So it is left to the page. */
 function hasFilledIn(definition: Definition, { current, change, document }: Ran): boolean {
   if (change === undefined) return false
-  return missingIn(applied(definition, current, change), document).some(path => valueAt(current, path) === undefined)
+  return missingIn(applied(definition, current, withPlainTexts(change)), document).some(
+    path => valueAt(current, path) === undefined,
+  )
 }
 
 function movesBounded({ declaredTotals = [] }: Definition, { current, document }: Ran): boolean {

@@ -1,0 +1,134 @@
+/**
+ * The three-way merge behind `editText`. *My* changes lead from `from` to `to`, and *theirs* from
+ * `from` to the stored text. It merges lines, and then words where both have changed a line. Where
+ * that is ambiguous, or the budget is spent, it keeps both versions of the lines.
+ *
+ *   1  For one typist, it gives what plain values would.
+ *   2  Each new word of either side stays, and so does each word that both have kept.
+ *   3  No word is made up or cut.
+ *   4  The result depends on the three texts alone.
+ */
+import { charactersPerComparison, DiffBudget, type Hunk, hunksOf } from './hunks.ts'
+
+type Lines = readonly string[]
+
+/** Lines of the base whose hunks overlap. */
+interface Region {
+  readonly start: number
+  end: number
+  readonly hunks: (Hunk & { readonly isMine: boolean })[]
+}
+
+const contextWords = 2
+const regionLengthMax = 32_768
+/** On a longer pattern, `indexOf` can take quadratic time. */
+const probeLengthMax = 32
+
+/** @param onWork Gets the cost in comparisons, that of reading in advance. It may throw. */
+export function mergeText(from: string, to: string, stored: string, onWork?: (comparisons: number) => void): string {
+  if (stored === from) return to
+  if (to === from) return stored
+  for (const text of onWork ? [from, to, stored] : []) {
+    onWork?.(text.length / charactersPerComparison)
+    for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) onWork?.(1)
+  }
+  const [base, budget] = [linesOf(from), new DiffBudget()]
+  const regions = regionsOf(hunksOf(base, linesOf(stored), budget), hunksOf(base, linesOf(to), budget))
+  const merged = regions.map(({ start, end, hunks }): Hunk => {
+    if (hunks.length === 1) return hunks[0]!
+    const side = (isMine: boolean): Lines => {
+      const own = hunks.filter(hunk => hunk.isMine === isMine)
+      return withHunks(base, own, start, end)
+    }
+    const items = mergeWords([base.slice(start, end), side(true), side(false)], budget) ?? bothVersions(hunks)
+    return { start, end, items }
+  })
+  onWork?.(budget.spent)
+  return withHunks(base, merged, 0, base.length).join(to.includes('\r\n') ? '\r\n' : '\n')
+}
+
+/** A textarea drops each `\r`, which must not count as a change of every line. */
+const linesOf = (text: string): Lines => text.split(/\r?\n/)
+
+function regionsOf(theirs: readonly Hunk[], mine: readonly Hunk[]): Region[] {
+  const all = [...theirs, ...mine].map((hunk, i) => ({ ...hunk, isMine: i >= theirs.length }))
+  // At one place, insertions come first. The sort is stable, so theirs stay before mine.
+  all.sort((a, b) => a.start - b.start || Math.sign(a.end - a.start) - Math.sign(b.end - b.start))
+  const regions: Region[] = []
+  for (const hunk of all) {
+    const last = regions.at(-1)
+    if (last !== undefined && hunk.start < last.end) {
+      last.hunks.push(hunk)
+      last.end = Math.max(last.end, hunk.end)
+    } else regions.push({ start: hunk.start, end: hunk.end, hunks: [hunk] })
+  }
+  return regions
+}
+
+function withHunks(base: Lines, hunks: readonly Hunk[], start: number, end: number): Lines {
+  const parts = hunks.flatMap((hunk, i) => [base.slice(hunks[i - 1]?.end ?? start, hunk.start), hunk.items])
+  return ([] as Lines).concat(...parts, base.slice(hunks.at(-1)?.end ?? start, end))
+}
+
+/** Their new lines and mine. One that both have written counts once. */
+function bothVersions(hunks: Region['hunks']): Lines {
+  const theirs = new Map<string, number>()
+  for (const { isMine, items } of hunks)
+    for (const line of isMine ? [] : items) theirs.set(line, (theirs.get(line) ?? 0) + 1)
+  const isNew = (line: string): boolean => {
+    const count = theirs.get(line) ?? 0
+    if (count > 0) theirs.set(line, count - 1)
+    return count === 0
+  }
+  return ([] as Lines).concat(...hunks.map(({ isMine, items }) => (isMine ? items.filter(isNew) : items)))
+}
+
+/** Makes my changes in their lines, if each occurs with its context once there and in the base. */
+function mergeWords(versions: readonly [base: Lines, mine: Lines, theirs: Lines], budget: DiffBudget) {
+  if (budget.left === 0 || versions.some(lines => lines.length === 0)) return undefined
+  const [base, mine, theirs] = versions.map(lines => `\n${lines.join('\n')}\n`) as [string, string, string]
+  if (Math.max(base.length, mine.length, theirs.length) > regionLengthMax) return undefined
+  const [tokens, myTokens] = [tokensOf(base), tokensOf(mine)]
+  budget.spend(tokens.length + myTokens.length)
+  let [text, copied] = ['', 0]
+  for (const { start, end, items } of hunksOf(tokens, myTokens, budget)) {
+    const [before, old] = [contextAt(tokens, start - 1, -1), tokens.slice(start, end).join('')]
+    const pattern = before + old + contextAt(tokens, end, 1)
+    const at = onlyIndexOf(theirs, pattern, budget)
+    if (at < 0 || at + before.length < copied || onlyIndexOf(base, pattern, budget) < 0) return undefined
+    text += theirs.slice(copied, at + before.length) + items.join('')
+    copied = at + before.length + old.length
+  }
+  text += theirs.slice(copied)
+  return /^\n.*\n$/s.test(text) ? text.slice(1, -1).split('\n') : undefined
+}
+
+/** Words and blanks. Only these three characters separate words, so no emoji is ever cut. */
+const tokensOf = (text: string): readonly string[] => text.match(/\n|[ \t]+|[^ \t\n]+/g) ?? []
+
+/** The next words of the line in one direction. Without any, it has the line break. */
+function contextAt(tokens: readonly string[], first: number, step: 1 | -1): string {
+  let context = ''
+  for (let [at, words] = [first, 0]; words < contextWords; at += step) {
+    const token = tokens[at]
+    if (token === undefined || (token === '\n' && words > 0)) break
+    context = step === 1 ? context + token : token + context
+    if (token === '\n') break
+    if (!/^[ \t]/.test(token)) words++
+  }
+  return context
+}
+
+/** -1 unless the pattern occurs exactly once, and the budget suffices to tell. */
+function onlyIndexOf(text: string, pattern: string, budget: DiffBudget): number {
+  if (!budget.spend(text.length / charactersPerComparison)) return -1
+  const probe = pattern.slice(0, probeLengthMax)
+  let found = -1
+  for (let at = text.indexOf(probe); at >= 0; at = text.indexOf(probe, at + 1)) {
+    if (!budget.spend(1 + pattern.length / charactersPerComparison)) return -1
+    if (text.slice(at, at + pattern.length) !== pattern) continue
+    if (found >= 0) return -1
+    found = at
+  }
+  return found
+}
