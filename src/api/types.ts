@@ -90,6 +90,7 @@ export type {
 export type { DocumentDraft, Draft, DraftCollection, DraftCollections, DraftRefusal } from './draft-types.ts'
 export type { Live } from './live-types.ts'
 export type { MigrationStep, Migrations } from './migration-types.ts'
+export type { TextEdit } from './operator-types.ts'
 export type { Presence, PresenceEntry, PresenceState } from './presence-types.ts'
 export type { AnyOf, Include, Included, Indexable, Operators, Page, Query, Where } from './query-types.ts'
 export type { Check, Entry, Key, KeyPart, Op, Range, Reader, Scan, ScanOptions } from './reader-types.ts'
@@ -691,4 +692,3 @@ export interface DatabaseInfo {
   /** Browsers: the storage of a separate tab, whose data are not those that the tabs share. */
   readonly slot?: number
 }
-export type { TextEdit } from './operator-types.ts'

@@ -59,8 +59,10 @@ export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraf
 export function passedArgument(argument: unknown): unknown {
   if (!isFields(argument)) return argument
   const { names: _, creators: __, claim: ___, parsing: ____, input, ...passed } = untagged(argument, [])
-  if (isFields(passed['change'])) passed['change'] = withPlainTexts(passed['change'])
-  return isFields(input) ? { ...passed, change: { ...fieldsIn(passed['change']), ...input } } : passed
+  const change = fieldsIn(passed['change'])
+  return change || isFields(input)
+    ? { ...passed, change: { ...withPlainTexts(change ?? {}), ...fieldsIn(input) } }
+    : passed
 }
 
 /**
