@@ -17,10 +17,10 @@ export const digestOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarra
 
 const digestOver = (base: Uint8Array, target: Uint8Array): Uint8Array => (base.length === 0 ? base : digestOf(target))
 
-export function encodeDelta(base: Uint8Array, target: Uint8Array): Uint8Array {
+export function encodeDelta(base: Uint8Array, target: Uint8Array, copies = matchesOf(base, target, true)): Uint8Array {
   const writer = new ByteWriter().varint(target.length).bytes(digestOver(base, target))
   let done = 0
-  for (const { at, from, length } of matchesOf(base, target, true)) {
+  for (const { at, from, length } of copies) {
     writer.bytes(target.subarray(done, at)).varint(from).varint(length)
     done = at + length
   }

@@ -16,6 +16,7 @@ import { historyIn } from '../protocol/history-fingerprint.ts'
 import { PausableClock } from '../protocol/pausable-clock.ts'
 import { encodeRequest, type GuestRequest } from '../protocol/requests.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
+import { DeltaSender } from './delta-sender.ts'
 import { lost } from './link-errors.ts'
 import {
   type Effect,
@@ -91,6 +92,7 @@ export class HostLink implements RequestsLink {
   /** The queue of inputs. The first is being handled, and its effects may add more. */
   private readonly inputs: Input[] = []
   private run: Run
+  private deltas: { readonly connectionId: number; readonly sender: DeltaSender } | undefined
   private connection: Connection | undefined
   private cancelTimer: Cancel | undefined
 
@@ -228,9 +230,17 @@ export class HostLink implements RequestsLink {
 
   sendWrite(write: OutgoingWrite): void {
     const transfers = this.host?.about?.compact ? this.events.transfers?.() : undefined
-    if (transfers === undefined) return this.send(write.bytes, streamOfWrites(write.isDraft), true, write.onLeft)
+    if (transfers === undefined) return this.send(this.packed(write), streamOfWrites(write.isDraft), true, write.onLeft)
     this.silence.expect()
     transfers.send(write)
+  }
+
+  private packed({ isDraft, bytes }: OutgoingWrite): Uint8Array {
+    const { host, connectionId } = this
+    if (!isDraft || !this.compresses || !host?.about?.deltas) return bytes
+    if (this.deltas?.connectionId !== connectionId)
+      this.deltas = { connectionId, sender: new DeltaSender(this.options.clock, host.messageBytes) }
+    return this.deltas.sender.pack(bytes)
   }
 
   /** Ends the connection. The next one is checked anew. */

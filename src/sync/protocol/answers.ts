@@ -184,6 +184,8 @@ export interface About {
   readonly live?: boolean | undefined
   /** The host answers with `compact`, and takes `fetch` and each `UploadRequest`. 0.4 does not. */
   readonly compact?: boolean | undefined
+  /** The host takes the drafts of this guest as in `draft-deltas.ts`. 0.7 does not. */
+  readonly deltas?: boolean | undefined
   /** The host takes the request `intent`. 0.5 does not. */
   readonly intents?: boolean | undefined
 }
@@ -204,6 +206,7 @@ const typeOfAbout: { readonly [Name in keyof Required<About>]: 'boolean' | 'stri
   records: 'boolean',
   live: 'boolean',
   compact: 'boolean',
+  deltas: 'boolean',
   intents: 'boolean',
 }
 

@@ -30,7 +30,7 @@ export interface HandshakeOptions {
   readonly live?: boolean | undefined
   /** Offer `About.compact` to a member. */
   readonly compact?: boolean | undefined
-  /** Use compression and deltas in the answer `compact`. */
+  /** Use compression and deltas in the answer `compact`. Offer `About.deltas` to a guest. */
   readonly compress?: boolean | undefined
 }
 

@@ -227,6 +227,7 @@ export class GuestSession implements Inside, Session {
               ...(entrant.requested.live && { live: true }),
               ...(entrant.requested.chunks && { chunks: true }),
               ...(requests.transfers && { compact: true }),
+              ...(requests.deltas && { deltas: true }),
               ...(access === 'member' && { access, history: rights.dataHistory, registration, notes: true }),
             }
           : undefined,

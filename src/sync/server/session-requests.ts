@@ -22,6 +22,7 @@ import {
 } from '../protocol/requests.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Admitted } from './blocked-guests.ts'
+import { DeltaReceiver } from './delta-receiver.ts'
 import { exclusionOf } from './exclusion.ts'
 import type { MemoryAccount } from './fair/message-memory.ts'
 import type { Lane } from './guest-queue.ts'
@@ -139,6 +140,8 @@ export class SessionRequests {
   readonly quota: Quota
   /** Undefined for a guest, and for a page before 0.5. */
   readonly transfers: MemberTransfers | undefined
+  /** Only for a guest. */
+  readonly deltas: DeltaReceiver | undefined
   private readonly session: Session
   private readonly entrant: Entrant
   private readonly rights: RightsWatch
@@ -184,6 +187,8 @@ export class SessionRequests {
       rights,
       busy: this.quota.busy,
     })
+    if (access === 'guest' && entrant.requested.compress)
+      this.deltas = new DeltaReceiver(host, limits.messageBytes, clock.now())
     if (access !== 'member' || !entrant.requested.compact) return
     this.transfers = new MemberTransfers(host, this.quota, {
       user: who.id,
@@ -192,8 +197,7 @@ export class SessionRequests {
       answer: (number, answer) => this.answer(number, answer),
       onWrite: (message, after) => {
         if (after !== undefined) this.writes.waitFor(after)
-        if (message[0] === pipelinedType) this.dispatch(message, clock.now())
-        else this.end()
+        this.onRestored(message)
       },
     })
   }
@@ -217,6 +221,11 @@ export class SessionRequests {
     if (isPart || this.flood.take(nowMs)) return this.dispatch(bytes, nowMs)
     // Requests that time out meanwhile name the limit.
     this.session.refuse(overLimit('requestsPerSecond', 'far too many requests'))
+  }
+
+  private onRestored(write: Uint8Array | undefined): void {
+    if (write?.[0] === pipelinedType) this.dispatch(write, this.host.clock.now())
+    else this.end()
   }
 
   private dispatch(bytes: Uint8Array, nowMs: number): void {
@@ -258,6 +267,7 @@ export class SessionRequests {
     for (const end of this.unanswered.values()) end('CLOSED')
     this.feed?.close()
     this.transfers?.close()
+    this.deltas?.close()
     this.presenceSession?.end(true)
     this.watches.close()
     this.reads.states.close()
@@ -307,6 +317,7 @@ export class SessionRequests {
       case 'upload':
       case 'part':
       case 'uploaded':
+        if (this.deltas !== undefined) return this.onRestored(this.deltas.restore(request, nowMs))
         if (this.quota.inflated.waitMs(nowMs) > 0)
           return this.session.refuse(overLimit('bytesPerSecond', 'far too many bytes in compressed writes'))
         return this.transfers?.receive(request) ? undefined : this.end()

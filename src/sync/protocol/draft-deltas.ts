@@ -1,0 +1,13 @@
+/**
+ * With `About.deltas`, a guest may send a draft as `packed`: a delta against the one before it. So
+ * a key in a long text costs a few hundred bytes. The payload is never compressed.
+ */
+
+/** Smaller drafts save too little, and larger ones would hold too much of the host's memory. */
+export const draftBase = { bytesMin: 2048, bytesMax: 128 * 1024, ms: 60_000 } as const
+
+/**
+ * The bytes that a connection of this age may have had restored in all. Beyond that, a guest sends
+ * whole drafts. Unlike a rate, this holds however the network delays and bunches the messages.
+ */
+export const restoredBytesMax = (ageMs: number): number => 512 * (ageMs + 2000)
