@@ -22,8 +22,8 @@ export interface Watermark {
 
 /** Gaps are stored with each commit, even in a full room. Beyond this, the oldest are dropped. */
 const gapsMax = 32
-/** Drafts this close before a committed one are of its opening, and were refused or withdrawn. */
-const margin = 64
+/** Drafts this close before a committed one are of its opening, and were refused or left out. */
+export const gapMargin = 64
 
 /** Never throws: damaged bytes decode to no gaps. */
 export function decodeGaps(bytes: unknown): readonly Gap[] {
@@ -64,7 +64,7 @@ export function afterDrafts(
     to < first || from > last
       ? [[from, to]]
       : [
-          [from, first - margin],
+          [from, first - gapMargin],
           [last + 1, to],
         ],
   )

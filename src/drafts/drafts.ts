@@ -68,7 +68,11 @@ export class Drafts extends Handle implements Live<readonly Draft[]> {
     const { outbox } = options
     const early: OutboxChange[] = []
     outbox.onChange = change => early.push(change)
-    const drafts = new Drafts(options, await outbox.drafts())
+    const stored = await outbox.drafts()
+    const drafts = new Drafts(options, stored)
+    const { continuations } = drafts.driver
+    // If this fails, the sender tries again before it sends one of them (D43).
+    for (const call of continuations.leftOverBy(stored)) await continuations.remove([call]).catch(() => {})
     const others = new OtherTabs(drafts.driver, outbox)
     outbox.onChange = change => others.onChange(change)
     for (const change of early) others.onChange(change)

@@ -6,7 +6,7 @@ import type { Database, DatabaseEvent, Draft } from '../api/types.ts'
 import { createDatabase } from '../assembly/create-database.ts'
 import { unreachable } from '../base/assert.ts'
 import { equalBytes } from '../base/bytes.ts'
-import { databaseClosed, HarmonyError } from '../base/errors.ts'
+import { databaseClosed } from '../base/errors.ts'
 import { hexEncode } from '../base/hex.ts'
 import { randomBytes } from '../base/random.ts'
 import { filled } from '../core-ports/encoding/blobs.ts'
@@ -27,17 +27,8 @@ import { draftId, idBytes } from './format/draft-id.ts'
 import { codeOf } from './format/refusal.ts'
 import type { FormerDrafts } from './former-drafts.ts'
 import { Call, type CallHost } from './life/call.ts'
-import {
-  byDocument,
-  dependentsOf,
-  isCutOff,
-  mayHaveDependents,
-  step,
-  unknownCreators,
-  withdrawal,
-} from './life/machine.ts'
+import { byDocument, dependentsOf, mayHaveDependents, step, unknownCreators } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
-import { overwrites } from './life/overwrite.ts'
 import { type Decision, type Effect, type Input, type Refusal, State, type Target, type Trace } from './life/state.ts'
 import { encodeAuthor } from './outbox/author.ts'
 import { NewSerials } from './outbox/new-serials.ts'
@@ -45,6 +36,7 @@ import { hiddenName, type NewDraft, type OpeningLock, type Outbox, type StoredDr
 import { holdsUpDeletion } from './preview/freed-space.ts'
 import type { PreviewHost } from './preview/preview.ts'
 import { Bases, needsBase } from './record/bases.ts'
+import { Continuations } from './record/continuations.ts'
 import { Creators } from './record/creators.ts'
 import { DeviceDocuments } from './record/device-documents.ts'
 import { SeenData } from './record/seen-data.ts'
@@ -53,8 +45,11 @@ import { firstEdits } from './screen/first-edits.ts'
 import type { ClientOfHost } from './screen/guest-screen.ts'
 import { Screen } from './screen/screen.ts'
 import { Holdups } from './send/holdups.ts'
+import { isOfOtherData } from './send/own-data.ts'
 import { type SentDrafts, storeRefusals } from './send/pipeline.ts'
 import { type AnyMutator, Sender, type SenderOptions } from './send/sender.ts'
+import { TypedDrafts } from './typed-drafts.ts'
+import { dismiss, withdraw } from './withdrawal.ts'
 
 export interface DraftsOptions {
   readonly db: Pick<Database, 'transaction' | 'live'>
@@ -92,6 +87,7 @@ export class DraftDriver implements SentDrafts {
   readonly state = new State<Call>()
   readonly sender: Sender
   readonly creators: Creators
+  readonly continuations: Continuations
   screen: Screen | undefined
   private readonly options: DraftsOptions
   /** Called when the list of drafts, or whether they can be sent, may have changed. */
@@ -99,7 +95,8 @@ export class DraftDriver implements SentDrafts {
   private readonly newSerials: NewSerials
   private readonly holdups: Holdups
   private readonly ids: ShownIds
-  private readonly bases: Bases
+  private readonly typed: TypedDrafts
+  readonly bases: Bases
   readonly seenData: SeenData
   private readonly callHost: CallHost
   private readonly previewHost: PreviewHost
@@ -135,13 +132,17 @@ export class DraftDriver implements SentDrafts {
     this.newSerials = newSerials
     this.holdups = holdups
     this.ids = new ShownIds(this, documents, elsewhere)
+    this.continuations = new Continuations(this, outbox, saveDefaults)
+    this.typed = new TypedDrafts(this, options)
     this.sender = new Sender({ db, core, outbox, newSerials, mutators, life: this, holdups, elsewhere, room })
     const revisions = { count: 0 }
     this.callHost = {
       revisions,
-      dismiss: call => this.dismiss(call),
-      withdraw: call => this.withdraw(call),
-      supersede: (call, former) => this.supersede(call, former),
+      dismiss: call => dismiss(this, call),
+      withdraw: call => withdraw(this, outbox, call),
+      joinField: (...given) => this.typed.add(...given),
+      textsOf: call => this.continuations.textsOf(call),
+      isOfOtherData: call => elsewhere === undefined && isOfOtherData(call, core.statusSnapshot()),
       isSendable: call => (elsewhere === undefined ? call.codeIn(mutators) !== undefined : call.mutator !== hiddenName),
       outdatedBy: ({ mutator, author }) =>
         mutator === hiddenName ? undefined : collections?.refusalOfMutator(mutator, author?.fields),
@@ -167,9 +168,15 @@ export class DraftDriver implements SentDrafts {
       authorCheckOf: call => this.authorCheckOf(call),
       assertShowable: (...run) => this.seenData.assertShowable(...run),
       awaitsBase: call => this.bases.isAwaited(call),
-      argumentOf: call => (needsBase(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)),
+      argumentOf: (call, earlier) => {
+        const argument = needsBase(call) ? this.bases.withBase(call) : decodeArgument(call.bytes)
+        return this.continuations.argumentAfter(earlier, call, argument)
+      },
       saveDefaults,
-      onForeseen: onChange,
+      onForeseen: () => {
+        onChange()
+        this.typed.onPreviews()
+      },
       // Transactions use nothing else of a core.
       over: state =>
         createDatabase(state as Backend & typeof state, undefined, { collections: previewed, isPreview: true }),
@@ -195,6 +202,7 @@ export class DraftDriver implements SentDrafts {
     if (state.drafts.size !== size || input.type === 'reach') this.onChange()
     if (state.undecided.size < undecided || input.type === 'stalled' || input.type === 'closing')
       this.sender.writes.review()
+    this.typed.onInput(input)
     // Last, because the app may answer with a draft.
     for (const event of events) this.options.onEvent?.(event)
   }
@@ -218,7 +226,11 @@ export class DraftDriver implements SentDrafts {
         return this.bases.revert(effect.draft, effect.run)
       case 'refused':
         if (effect.isNews) this.bases.markRefused(effect.draft)
+        this.continuations.onRefused(effect.draft)
+        if (effect.heir !== undefined) return effect.draft.settleLike(effect.heir)
         return this.onRefused(effect.draft, effect.refusal, effect.isNews ? events : [])
+      case 'pass texts on':
+        return this.continuations.onDropped(effect.draft)
       case 'show':
         return this.show(effect.drafts, effect.version, effect.isReadable)
       case 'store vetoes':
@@ -267,7 +279,8 @@ export class DraftDriver implements SentDrafts {
   /** A draft of `db.draft`. @throws As `make`. */
   makeBuiltIn(mutator: string, argument: StoredArgument, decoded: DecodedDraft): Draft {
     const target = this.callHost.targetIn!(mutator, decoded)
-    return this.make(mutator, this.creators.withLikely(target, argument), target)
+    const continuing = this.continuations.withPredecessors(target, argument, decoded)
+    return this.make(mutator, this.creators.withLikely(target, continuing), target)
   }
 
   /** @throws INVALID_VALUE, TOO_LARGE, CLOSED, UNAUTHORIZED. */
@@ -336,47 +349,6 @@ export class DraftDriver implements SentDrafts {
     return call
   }
 
-  private async dismiss({ id, stored }: Call): Promise<void> {
-    if (stored !== undefined && this.state.drafts.has(id)) await this.options.outbox.remove(stored, undefined)
-    if (this.state.drafts.has(id)) this.dispatch({ type: 'dropped', id })
-  }
-
-  /** Not while drafts can be sent: each withdrawal pauses the sender, so typing would starve it. */
-  private async supersede(call: Call, { id }: Draft): Promise<void> {
-    const former = this.state.drafts.get(id)
-    if (former !== undefined && isCutOff(this.state) && overwrites(call, former)) await this.withdraw(former, call)
-  }
-
-  /**
-   * @param successor The draft stays unless this one still waits, and no other needs it.
-   * @throws CONFLICT, and the errors of the outbox.
-   */
-  private async withdraw(call: Call, successor?: Call): Promise<void> {
-    await call.kept
-    await this.sender.withdrawing(serialOf(call), async () => {
-      const { outbox } = this.options
-      const drafts = await outbox.drafts()
-      const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
-      if (stored === undefined || call.isDecided || (await outbox.attempted()) >= stored.serial)
-        throw new HarmonyError(
-          'CONFLICT',
-          `${call.mutator} was sent already, so it cannot be withdrawn; wait for its result, and undo it with another write`,
-        )
-      // Other tabs do not announce the bases that they store.
-      for (const draft of drafts) if (draft.reason === undefined) this.find(draft, 'read')
-      await this.bases.settled
-      const dependents = await this.dependentsOf([{ draft: stored, outcome: withdrawal }], 0)
-      const isSucceeded = drafts.some(({ id, reason }) => id === successor?.id && reason === undefined)
-      if (successor !== undefined && (!isSucceeded || dependents.length > 0)) return
-      await this.refuseAll(dependents)
-      await this.bases.revert(call)
-      outbox.assertTurn?.()
-      await outbox.remove(stored, undefined)
-      this.dispatch({ type: 'dropped', id: call.id })
-    })
-    await this.bases.readAgainAfter(call)
-  }
-
   /**
    * Drafts that are being stored are stored; what is being sent is sent again after the next start.
    */
@@ -419,6 +391,8 @@ export class DraftDriver implements SentDrafts {
 
   async onRead(drafts: readonly StoredDraft[]): Promise<void> {
     const { drafts: calls, ofApp } = this.state
+    // A draft that is saving takes no defaults, which may say what it has inherited (D43).
+    if (drafts.some(({ id }) => calls.get(id)?.texts.length && !calls.get(id)!.defaults.isSaved)) await this.saved
     for (const draft of drafts) this.find(draft, 'read')
     const creators = unknownCreators(this.state, drafts)
     if (creators.size > 0) await this.findFailed(creators)
@@ -437,7 +411,8 @@ export class DraftDriver implements SentDrafts {
     const call = this.state.drafts.get(id)
     if (call === undefined || (receiver === 'here' && !needsBase(call))) return decodeArgument(args)
     await this.bases.waitFor(call, this.options.outbox)
-    return receiver === 'here' ? this.bases.withBase(call) : this.bases.forHost(call)
+    const argument = receiver === 'here' ? this.bases.withBase(call) : this.bases.forHost(call)
+    return this.continuations.argumentOf(call, argument)
   }
 
   async renumber(from: number, after: number): Promise<boolean> {
@@ -537,6 +512,7 @@ export class DraftDriver implements SentDrafts {
     const version = call.phase.type === 'committed' ? parseVersion(call.phase.outcome.version) : undefined
     call.foresee(undefined)
     this.creators.onDecided(call)
+    this.typed.onLeft(call)
     // Without drafts, a preview costs nothing, so there is no reason to put it off.
     this.screen?.onDraft(call, version ?? 'gone', this.state.undecided.size === 0)
   }
@@ -595,7 +571,7 @@ export class DraftDriver implements SentDrafts {
   }
 
   /** Call it while no tab can send these drafts. */
-  private async refuseAll(decisions: readonly Decision<Refusal>[]): Promise<void> {
+  async refuseAll(decisions: readonly Decision<Refusal>[]): Promise<void> {
     await storeRefusals(this.options.outbox, this, decisions)
     this.dispatch({ type: 'decided', decisions })
   }
@@ -649,7 +625,7 @@ export class DraftDriver implements SentDrafts {
   }
 
   /** A timer that ends with the database. */
-  private after(ms: number, run: () => void): void {
+  after(ms: number, run: () => void): void {
     const cancel = this.options.core.clock.after(ms, () => {
       this.timers.delete(cancel)
       run()

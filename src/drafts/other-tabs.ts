@@ -22,7 +22,7 @@ export class OtherTabs {
         void Promise.resolve().then(() => this.flush())
     } else {
       this.flush()
-      if (change.type === 'removed') driver.dispatch({ type: 'dropped', id: change.id })
+      if (change.type === 'removed') driver.dispatch({ type: 'dropped', id: change.id, heir: change.heir })
       else if (change.type !== 'renumbered' || driver.state.drafts.has(change.draft.id))
         driver.find(change.draft, 'heard')
     }

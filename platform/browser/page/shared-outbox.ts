@@ -192,14 +192,16 @@ class SharedOutbox implements Outbox {
   })
 
   async refuse(draft: StoredDraft, reason: string, code?: string): Promise<void> {
-    const refused = { ...cloneable(draft), reason, code }
-    const { serial, ...rest } = refused
-    await this.use(async db => {
+    const { serial, ...rest } = { ...cloneable(draft), reason, code }
+    const refused = await this.use(async db => {
       const transaction = endingWithPage(db.transaction('drafts', 'readwrite', strict))
-      if ((await transaction.store.getKey(serial)) !== undefined) await transaction.store.put(rest, serial)
+      const found = await transaction.store.get(serial)
+      const next = { ...rest, ...(found?.defaults && { defaults: found.defaults }) }
+      if (found !== undefined) await transaction.store.put(next, serial)
       await transaction.done
+      return next
     })
-    this.tell([{ type: 'refused', draft: refused }])
+    this.tell([{ type: 'refused', draft: { ...refused, serial } }])
   }
 
   readonly remove = this.grouped(async (db, calls: Parameters<Outbox['remove']>[]) => {
@@ -217,12 +219,13 @@ class SharedOutbox implements Outbox {
       ]),
     )
     this.tell(
-      calls.map(([{ id }, version, result, inserted]) => ({
+      calls.map(([{ id }, version, result, inserted, heir]) => ({
         type: 'removed',
         id,
         version,
         ...(result && { result: copyBytes(result) }),
         ...(inserted && { inserted }),
+        ...(heir && { heir }),
       })),
     )
     return calls.map((): void => undefined)

@@ -19,10 +19,13 @@ import { hasBase, parseBuiltIn } from '../format/built-in.ts'
 import { codeOf } from '../format/refusal.ts'
 import { type Author, decodeAuthor } from '../outbox/author.ts'
 import type { NewDraft, StoredDraft } from '../outbox/outbox.ts'
+import type { FieldDraft } from './field-draft.ts'
 import { KeptDefaults, type Revisions } from './kept-defaults.ts'
+import type { Keystroke } from './keystroke.ts'
 import { isDecided } from './machine.ts'
 import { asPrediction, type Inserted, type Prediction } from './predictions.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
+import { type Text, textsIn } from './texts.ts'
 
 /**
  * What the database does for one of its drafts. A draft that never runs needs only the first two
@@ -32,7 +35,9 @@ export interface CallHost {
   dismiss(call: Call): Promise<void>
   withdraw(call: Call): Promise<void>
   readonly revisions?: Revisions
-  supersede?(call: Call, former: Draft): Promise<void>
+  joinField?(call: Call, run: object, onPreview: Keystroke['onPreview']): void
+  textsOf?(call: Call): readonly Text[]
+  isOfOtherData?(call: Call): boolean
   isSendable?(call: Call): boolean
   /** Why a schema change forbids the draft of an app's mutator to run (D38). */
   outdatedBy?(call: Call): HarmonyError | undefined
@@ -41,7 +46,7 @@ export interface CallHost {
   idsShownBy?(call: Call): readonly ShownId[]
 }
 
-export class Call extends Handle implements Draft, Life {
+export class Call extends Handle implements Draft, FieldDraft, Life {
   // What the app sees.
   readonly id: string
   readonly mutator: string
@@ -103,6 +108,10 @@ export class Call extends Handle implements Draft, Life {
   isHanging = false
   /** The sender has called its mutator, which has not returned yet. */
   isRunning = false
+  /** The error behind `wouldBeRefused`. */
+  previewError: Error | undefined
+  /** Undefined unless a field of this page has made the draft. */
+  keystroke: Keystroke | undefined
 
   private readonly host: CallHost
   private leaves: ReadonlySet<unknown> | undefined
@@ -165,6 +174,20 @@ export class Call extends Handle implements Draft, Life {
     return this.defaults.base.creators ?? this.decoded?.creators ?? []
   }
 
+  /** Its uses of `editText`, as they were at the call. */
+  get texts(): readonly Text[] {
+    return textsIn(this.decoded)
+  }
+
+  /** Likewise, with what they have inherited since (D42). */
+  get currentTexts(): readonly Text[] {
+    return this.host.textsOf?.(this) ?? this.texts
+  }
+
+  get predecessors(): readonly string[] | undefined {
+    return this.texts.length === 0 ? undefined : this.currentTexts.flatMap(({ after }) => after ?? [])
+  }
+
   get prediction(): Prediction | undefined {
     const prediction = asPrediction(this.decoded?.prediction) ?? asPrediction(this.defaults.base.claim)
     return prediction && this.creators.includes(prediction.creator) ? prediction : undefined
@@ -184,10 +207,11 @@ export class Call extends Handle implements Draft, Life {
   }
 
   /** Takes what a preview has found. */
-  foresee(found: DraftRefusal | undefined): void {
+  foresee(found: DraftRefusal | undefined, error?: unknown): void {
     const refusal = this.isDecided ? undefined : found
     if (refusal?.code === this.wouldBeRefused?.code && refusal?.reason === this.wouldBeRefused?.reason) return
     this.wouldBeRefused = refusal
+    this.previewError = refusal && asError(error, refusal.reason)
     this.copy = undefined
     this.host.revisions!.count++
   }
@@ -210,8 +234,21 @@ export class Call extends Handle implements Draft, Life {
     const cause = thrown ?? (code === 'REFUSED' ? new Error(reason) : new HarmonyError(code, reason))
     const error = new HarmonyError('REFUSED', `${this.mutator} was refused: ${reason}`, { cause })
     const reject = (): void => this.reject(withDetails(error, { reason }))
-    if (after === undefined) reject()
-    else void after.then(reject)
+    if (after === undefined) return reject()
+    void after.then(reject)
+    // D47. Not at once, because the field may answer with a draft while the machine is in a step.
+    const { keystroke } = this
+    if (keystroke) void Promise.resolve({ error: asError(cause, reason), isCutOff: true }).then(keystroke.onPreview)
+  }
+
+  /** The draft was folded on a connected device, where its caller expects an outcome (D44). */
+  settleLike(heir: Call): void {
+    const follow = (): void => {
+      this.reason = heir.reason
+      this.code = heir.code
+      this.become(heir.state)
+    }
+    heir.committed.finally(follow).then(this.resolve, this.reject)
   }
 
   /** The database was closed. An undecided draft stays in the outbox. */
@@ -234,12 +271,24 @@ export class Call extends Handle implements Draft, Life {
     await this.host.withdraw(this)
   }
 
-  /**
-   * For `useField`, once this draft is kept: withdraws the one before it if this one overwrites it,
-   * and the device is cut off. @throws As `withdraw`.
-   */
-  async supersede(former: Draft): Promise<void> {
-    await this.host.supersede?.(this, former)
+  joinField(run: object, onPreview: Keystroke['onPreview']): void {
+    this.host.joinField?.(this, run, onPreview)
+  }
+
+  get nextFrom(): string | undefined {
+    const [first] = this.texts
+    return first && this.nextFromOf(first.from, first.to)
+  }
+
+  nextFromOf(from: string, to: string): string | undefined {
+    // The schema may have changed `to`.
+    const alike = this.texts.filter(text => text.from === from)
+    const text = alike.find(one => one.to === to) ?? alike.find(one => one.to === to.trim()) ?? alike[0]
+    return text && (this.state === 'refused' ? this.currentTexts[this.texts.indexOf(text)]!.from : text.to)
+  }
+
+  get isOfOtherData(): boolean {
+    return this.host.isOfOtherData?.(this) === true
   }
 
   /** The same object until the state changes. */
@@ -259,6 +308,10 @@ export class Call extends Handle implements Draft, Life {
     this.copy = undefined
   }
 }
+
+/** A mutator may throw any value. */
+const asError = (cause: unknown, reason: string): Error =>
+  cause instanceof Error ? cause : new Error(reason, { cause })
 
 /** An unreadable argument refuses the draft when it is sent. It must not make opening fail. */
 function readable(args: Uint8Array): unknown {

@@ -4,7 +4,7 @@
 export interface FieldPreview {
   /** Why the preview fails: the error of its run, with `issues`. The same one while that lasts. */
   readonly error: Error | undefined
-  /** No draft can be sent now, so no better answer will come soon. */
+  /** No better answer will come soon: no draft can be sent now, or this one is refused. */
   readonly isCutOff: boolean
 }
 
@@ -12,9 +12,10 @@ export interface FieldDraft {
   /**
    * Makes this draft a keystroke of a field, so that a later one may replace it.
    *
-   * If the draft is refused, `committed` rejects before live results lose its text.
+   * The field hears of a refusal before live results lose its text: by `committed`, or by
+   * `onPreview` if `committed` has to wait for those results.
    * @param run The same object for all keystrokes whose texts build on each other.
-   * @param onPreview Called only after `kept`, and while the draft is undecided.
+   * @param onPreview Called only after `kept`, and before `committed` settles.
    */
   joinField(run: object, onPreview: (preview: FieldPreview) => void): void
   /**

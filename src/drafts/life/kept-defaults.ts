@@ -15,6 +15,7 @@ import type { Fields } from '../../database/collection-layer.ts'
 import { type FilledDefaults, idsOf, type TransactionDefaults } from '../../database/transaction/defaults.ts'
 import type { Inheritance, SharedIds } from '../format/inheritance.ts'
 import type { StoredDefaults } from '../outbox/outbox.ts'
+import type { TextStart } from './texts.ts'
 
 interface Values {
   readonly list: readonly FilledDefaults[]
@@ -38,6 +39,8 @@ export interface KeptBase {
   readonly creators?: readonly string[]
   /** The `Prediction` for a creator that the argument lacks. */
   readonly claim?: object | undefined
+  /** Where its texts start now, and the ids of the drafts that must no longer run for that (D43). */
+  readonly inherited?: { readonly starts: readonly TextStart[]; readonly replaces: readonly string[] } | undefined
 }
 
 const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, parts: [], fields: [] }
@@ -76,6 +79,10 @@ export class KeptDefaults {
 
   get isSaved(): boolean {
     return this.values === this.stored.values && this.base === this.stored.base
+  }
+
+  get isInheritedSaved(): boolean {
+    return this.base.inherited === this.stored.base.inherited
   }
 
   get writes(): readonly FilledDefaults[] {
@@ -148,8 +155,11 @@ export class KeptDefaults {
       this.era++
     }
     this.revisions.count++
+    if (base.inherited !== undefined) this.era++
+    const { inherited } = this.isInheritedSaved ? base : this.base
     // A base that is still to be saved is the newer one.
     this.base = this.base === this.stored.base ? base : { ...base, ...this.base, made: this.base.made ?? base.made }
+    if (inherited !== this.base.inherited) this.base = { ...this.base, inherited }
     this.stored = { revision, values: isEqual ? this.values : values, base }
   }
 }

@@ -27,12 +27,14 @@
  *     query           an earlier direct write may touch its document that write ends (K31, K33)
  *     author          another tab has made this draft (D31)          that tab sends it, or after 3 s
  *     creator         the host could not be told to skip it (D24)    its creator is decided
+ *                     or to return it for another `from` (D42)       its predecessor is decided
  *     generated id    it names an id that may get lost (D23)         that id's draft is decided
  *   recording         it depends on a read of this device's copy     that read ends
  *   doomed            an earlier outcome refuses it                  its refusal is stored
  *   ready             another tab has the outbox lock                that tab has no more to send
  *                     the window is full: it is one draft after a    an answer comes
  *                     failure, and beside release 0.3
+ *                     the window of a guest's field is full (D45)    an answer comes
  *                     its last attempt has failed, as by a rate      a retry succeeds; they are at
  *                     limit, a full room, a failing outbox or        most 30 s apart
  *                     another user's login                           (`../send/sender.ts`)
@@ -146,12 +148,16 @@ export function gate(state: View, { inFlight, attempted, canRecall }: Ahead): (n
     if (refusal !== undefined) return state.unsettled > 0 ? { type: 'recording' } : { type: 'doomed', refusal }
     if (ahead.size > 0 && !canRecall) {
       if (draft.creator === 'likely') return { type: 'recording' }
-      if (draft.creators.some(one => ahead.has(one))) return { type: 'held', hold: 'creator' }
+      if (neededBy(draft).some(one => ahead.has(one))) return { type: 'held', hold: 'creator' }
     }
     const isSafe = namedBy(draft, shown).every(one => failsWithout(draft, one))
     return isSafe ? pass(id) : { type: 'held', hold: 'generated id' }
   }
 }
+
+/** The ids of the drafts on whose outcomes it depends (D24, D42). */
+const neededBy = ({ creators, predecessors }: Life): readonly string[] =>
+  predecessors === undefined ? creators : [...creators, ...predecessors]
 
 const namesRoom = ({ id }: Life): boolean => roomDigitsOf(id) !== ''
 
@@ -177,17 +183,18 @@ export function holdOf(state: View, draft: Life): Hold | undefined {
 /** The outbox lock may come before the messages of its last holder, which may refuse the draft. */
 function isBehind({ unclear }: View, draft: Life): boolean {
   for (const one of unclear) {
-    if (!isDecided(one) && draft.creators.includes(one.id)) return true
+    if (!isDecided(one) && neededBy(draft).includes(one.id)) return true
     if (one.shownIds.some(id => id.isDrawnAgain && draft.names.has(id.name))) return true
   }
   return false
 }
 
-/** The creators of these drafts of which only the outbox can tell whether they have failed. */
+/** The creators and predecessors of which only the outbox can tell whether they have failed. */
 export const unknownCreators = (state: View, drafts: readonly StoredDraft[]): Set<string> =>
   new Set(
     drafts
-      .flatMap(({ id }) => state.drafts.get(id)?.creators ?? [])
+      .flatMap(({ id }) => state.drafts.get(id) ?? [])
+      .flatMap(neededBy)
       .filter(id => state.drafts.get(id)?.stored === undefined && !state.past.has(id)),
   )
 
@@ -313,7 +320,7 @@ class Turn<D extends Life> {
       case 'shown':
         return this.onShown(input.drafts)
       case 'dropped':
-        return this.drop(input.id)
+        return this.drop(input.id, input.heir === undefined ? undefined : state.drafts.get(input.heir))
       case 'not found':
         return this.onNotFound(input.drafts.filter(({ phase }) => phase.type === 'queued'))
       case 'news late':
@@ -552,7 +559,8 @@ class Turn<D extends Life> {
       if (!phase.isReadable) ofOtherTabs.push(draft)
       draft.phase = { ...phase, isReadable: true }
       const { version, inserted } = phase.outcome
-      if (inserted !== undefined) remember(this.state.past, draft.id, { version, inserted })
+      if (inserted !== undefined || draft.predecessors !== undefined)
+        remember(this.state.past, draft.id, { version, inserted })
       this.unlist(draft)
     }
     this.lookUp(ofOtherTabs)
@@ -585,24 +593,25 @@ class Turn<D extends Life> {
       for (const id of namedBy(draft, byName)) this.effects.push({ type: 'lost id named', id })
   }
 
-  private refuse(draft: D, refusal: Refusal): void {
+  private refuse(draft: D, refusal: Refusal, heir?: D): void {
     if (isDecided(draft)) return
     const run = refusal === withdrawal && draft.target && this.state.documents.get(draft.target.name)?.drafts.all
     if (run) this.effects.push({ type: 'take base out', draft, run })
     else this.passBasesOn([draft])
     draft.phase = { type: 'refused', outcome: refusal }
     this.clarify(draft)
-    this.effects.push({ type: 'refused', draft, refusal, isNews: refusal !== withdrawal })
+    this.effects.push({ type: 'refused', draft, refusal, isNews: refusal !== withdrawal, ...(heir && { heir }) })
     this.leave(draft)
   }
 
-  private drop(id: string): void {
+  private drop(id: string, heir?: D): void {
     const draft = this.state.drafts.get(id)
     if (draft?.phase.type === 'committed') return
     remember(this.state.past, id, 'failed')
     if (draft === undefined) return
-    this.refuse(draft, withdrawal)
+    this.refuse(draft, withdrawal, heir)
     this.unlist(draft)
+    if (draft.predecessors !== undefined) this.effects.push({ type: 'pass texts on', draft })
   }
 
   private loseTrack(drafts: readonly D[], type: 'unheard' | 'missing'): void {

@@ -1,6 +1,6 @@
 /**
- * Whether a draft makes the one before it needless, as the next keystroke in a text does. Only
- * `useField` asks. Other drafts are never folded, because rules judge each one.
+ * Whether a draft makes the one before it needless, as the next keystroke in a text does. Only the
+ * drafts of `useField` are ever left out for that, because rules judge each other one.
  */
 
 import { isOperator } from '../../core-ports/encoding/operator.ts'
@@ -13,21 +13,35 @@ const isScalar = (value: unknown): boolean =>
 const placesOf = (change: object): (string | undefined)[] =>
   Object.entries(change).flatMap(([name, value]) => {
     const step = JSON.stringify(name)
+    if (isOperator(value) && value.kind === 'editText') return `${step} edited`
     if (!isOperator(value) || value.kind !== 'patch') return isScalar(value) ? step : undefined
     const inner = placesOf(value.operand as object)
     // An empty patch may create its object.
     return inner.length === 0 ? undefined : inner.map(place => place && step + place)
   })
 
-const placesSetBy = ({ decoded }: Call): (string | undefined)[] =>
-  decoded && 'change' in decoded ? placesOf({ ...decoded.change, ...decoded.input }).sort() : [undefined]
+/** Each keystroke compares all waiting drafts of its field again. */
+const known = new WeakMap<Call, string | undefined>()
 
-/** True if `next` sets all that `former` sets, and no draft of any tab lies between the two. */
+/** All places as one text. Undefined if one of them may depend on the stored value. */
+function placesSetBy(call: Call): string | undefined {
+  const { decoded } = call
+  if (!known.has(call) && decoded && 'change' in decoded) {
+    const places = placesOf({ ...decoded.change, ...decoded.input })
+    known.set(call, places.includes(undefined) ? undefined : places.sort().join())
+  }
+  return known.get(call)
+}
+
+/**
+ * True if `next` sets all that `former` sets, and continues each of its texts. The caller makes
+ * sure that no pending draft of any tab lies between the two.
+ */
 export function overwrites(next: Call, former: Call): boolean {
   if (next.isDecided || former.isDecided || former.stored === undefined) return false
-  if (next.stored?.serial !== former.stored.serial + 1) return false
   if (next.target?.write !== 'update' && next.target?.write !== 'upsert') return false
   if (next.target.write !== former.target?.write || next.target.name !== former.target.name) return false
-  const [places, before] = [next, former].map(placesSetBy)
-  return !places!.includes(undefined) && JSON.stringify(places) === JSON.stringify(before)
+  const places = placesSetBy(next)
+  if (places === undefined || places !== placesSetBy(former)) return false
+  return next.currentTexts.every(({ after }) => after === former.id)
 }

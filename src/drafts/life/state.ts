@@ -80,6 +80,8 @@ export interface Life {
   readonly target: Target | undefined
   /** The ids of the drafts that may have created its document (`record/creators.ts`). */
   readonly creators: readonly string[]
+  /** The ids of the drafts whose texts it continues (D42). Undefined if it has no `editText`. */
+  readonly predecessors?: readonly string[] | undefined
   readonly prediction: Prediction | undefined
   readonly author: Pick<Author, 'handle'> | undefined
   /** The values in its argument, and the name of its document. */
@@ -184,8 +186,8 @@ export type Input<D> =
   /** `decided`: the outbox has stored these outcomes. */
   | { readonly type: 'answered' | 'decided'; readonly decisions: readonly Decision[] }
   | { readonly type: 'committed elsewhere'; readonly commits: readonly (Commit & { readonly id: string })[] }
-  /** The draft has left the outbox without a commit: it was withdrawn, or dismissed. */
-  | { readonly type: 'dropped'; readonly id: string }
+  /** The draft has left the outbox without a commit: it was withdrawn, dismissed, or folded. */
+  | { readonly type: 'dropped'; readonly id: string; readonly heir?: string | undefined }
   /** The sender has found that these drafts no longer wait in the outbox. */
   | { readonly type: 'not found'; readonly drafts: readonly D[] }
   /** The time of the effect `await news` is over. */
@@ -217,8 +219,16 @@ export type Effect<D> =
   /** D18. `run` has the drafts of one document, with those that leave. */
   | { readonly type: 'pass base on'; readonly drafts: readonly D[]; readonly run: readonly D[] }
   | { readonly type: 'take base out'; readonly draft: D; readonly run: readonly D[] }
-  /** `isNews`: the app gets an event. */
-  | { readonly type: 'refused'; readonly draft: D; readonly refusal: Refusal; readonly isNews: boolean }
+  /** D42. This draft with `editText` has left the outbox without a commit. */
+  | { readonly type: 'pass texts on'; readonly draft: D }
+  /** `isNews`: the app gets an event. `heir`: the app gets the outcome of that draft instead. */
+  | {
+      readonly type: 'refused'
+      readonly draft: D
+      readonly refusal: Refusal
+      readonly isNews: boolean
+      readonly heir?: D
+    }
   /** Answer with `shown` when live results have this version. */
   | { readonly type: 'show'; readonly drafts: readonly D[]; readonly version: string; readonly isReadable: boolean }
   | { readonly type: 'store vetoes' | 'retry vetoes' | 'await news'; readonly drafts: readonly D[] }

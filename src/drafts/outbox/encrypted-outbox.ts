@@ -60,7 +60,7 @@ export class EncryptedOutbox implements Outbox {
     return other && this.decryptedDefaults(draft.id, other)
   }
 
-  /** Drops the draft's defaults: a refused draft does not run again. */
+  /** Passes no defaults, because the outbox keeps the encrypted ones. */
   refuse(draft: StoredDraft, reason: string, code?: string): Promise<void> {
     return this.outbox.refuse(
       { serial: draft.serial, reason: undefined, ...this.encrypted(draft) },

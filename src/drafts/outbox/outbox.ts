@@ -8,7 +8,7 @@
  *       greater than the `after` of its call.
  * OUT2  `drafts` returns what is durable and was not removed, in the order of the serials.
  * OUT3  `refuse` and `remove` resolve once their effect survives a crash. Without such a draft they
- *       do nothing.
+ *       do nothing. A refused draft keeps its stored defaults, which its successor may need (D42).
  * OUT4  `exclusively` runs `work` while no other user of the outbox runs its own. The lock ends
  *       with its holder, or when its shared tab is frozen. Such work must decide no draft any more.
  * OUT5  `onChange` reports what other users of the outbox have changed, each change once. Changes
@@ -84,6 +84,8 @@ export type OutboxChange =
       readonly version: string | undefined
       readonly result?: Uint8Array | undefined
       readonly inserted?: readonly number[] | undefined
+      /** The id of the draft that has replaced it, and whose outcome counts for both (D44). */
+      readonly heir?: string | undefined
     }
   /** The page was in the back/forward cache, where it hears of no change. */
   | { readonly type: 'missed' }
@@ -107,6 +109,7 @@ export interface Outbox {
     version: string | undefined,
     result?: Uint8Array,
     inserted?: readonly number[],
+    heir?: string,
   ): Promise<void>
   /** The ids of the drafts that were lately removed without a version, for a user that slept. */
   dropped?(): Promise<readonly string[]>

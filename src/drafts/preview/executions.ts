@@ -31,6 +31,8 @@ export interface Execution {
   /** Empty if the run has failed. */
   readonly ops: readonly CoreOp[]
   readonly refusal?: DraftRefusal | undefined
+  /** What the run has thrown, even if that predicts no refusal. */
+  readonly error?: unknown
   /** From `failureOfCreator`. The run depends on it, as on its trace. */
   readonly ofCreator: ((target: Target) => Refusal) | undefined
   /** The run has asked for a space, which a preview does not have. */

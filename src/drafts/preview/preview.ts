@@ -47,7 +47,7 @@ export interface PreviewHost extends RecordingHost {
   /** As `Bases.isAwaited`. */
   awaitsBase(call: Call): boolean
   /** Another object at each call, because a mutator may change it. */
-  argumentOf(call: Call): unknown
+  argumentOf(call: Call, earlier: Executions): unknown
   /** Whether the preview leaves out this draft and all later ones. */
   readonly endsBefore?: ((next: Call) => boolean) | undefined
   /** Stores the defaults that a run has drawn. Never rejects. */
@@ -168,7 +168,7 @@ export class Preview {
     const unchecked = executions.slice(former.revision === host.revisions.count ? reused : 0)
     if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, host, preview)
     const { count } = host.revisions
-    for (const { call, refusal } of unchecked) call.foresee(refusal)
+    for (const { call, refusal, error } of unchecked) call.foresee(refusal, error)
     for (const call of early.filter(isExecuted).concat(waiting.slice(executions.length))) call.foresee(undefined)
     if (unchecked.every(execution => preview.canReuse(execution, host))) preview.revision = host.revisions.count
     if (count !== host.revisions.count) host.onForeseen()
@@ -299,6 +299,7 @@ export class Preview {
     let own: CoreTransaction | undefined
     let refusal: DraftRefusal | undefined
     let failure: unknown
+    let thrown: unknown
     this.state.trace = trace
     this.state.onWrite = written => {
       ops = written
@@ -310,7 +311,8 @@ export class Preview {
         async tx => {
           own = tx as CoreTransaction
           record.begin(own.defaults)
-          const run = () => call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call)))
+          const run = () =>
+            call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call, this.executions)))
           running = Promise.resolve(awaited === undefined ? run() : awaited.call(run))
           await running
           // `begin` may have found another creator.
@@ -336,6 +338,7 @@ export class Preview {
         Promise.resolve(running).then(end, end)
       }
       if (isHarmonyError(error) && ofTheStore.includes(error.code)) throw error
+      thrown = error
       // The failure of a creator follows from no assumption of this run.
       if (trace.assumed.length > 0 && failure === undefined) trace.doubt()
       // A preview has no other spaces, and a guest's host can read what is forbidden to the guest.
@@ -356,9 +359,9 @@ export class Preview {
       // Another tab may have shown other defaults. The screen does not wait for a draft made here.
       if (!call.isOwn) this.saving.push(saving)
     }
-    if (ops.length === 0)
-      return { call, trace, ops, refusal, era, ofCreator, created: refusal && null, hasNamedSpace: own?.hasNamedSpace }
+    const ran = { call, trace, ops, refusal, era, ofCreator }
+    if (ops.length === 0) return { ...ran, error: thrown, created: refusal && null, hasNamedSpace: own?.hasNamedSpace }
     const put = call.target && isPutOrUpsert(call.target) && !call.isOnSeen ? call.target.name : undefined
-    return { call, trace, ops, refusal, era, ofCreator, created: call.created, inserted: call.inserted, put }
+    return { ...ran, created: call.created, inserted: call.inserted, put }
   }
 }

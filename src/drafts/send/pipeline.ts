@@ -23,14 +23,17 @@ import { gate, type Status } from '../life/machine.ts'
 import type { Decision, Machine, Outcome, Refusal } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
-import { type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
+import type { Continuations } from '../record/continuations.ts'
+import { type Batch, type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
+import { isWindowFull, leapFrom, sendLeap } from './field-window.ts'
 import { gaveWay } from './full-room.ts'
 import type { ForeignRun } from './own-data.ts'
 
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {
   readonly seenData: { runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> }
+  readonly continuations: Pick<Continuations, 'asSent' | 'leftOverBy' | 'remove'>
   /** Called with the next drafts. Another tab may not have announced them, or their defaults. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */
@@ -61,6 +64,7 @@ export interface PipelineHost {
   recordOf(draft: StoredDraft): DraftRecord
   /** Whether the last attempt has failed. A single draft then tests whether sending works again. */
   isProbing(): boolean
+  isGuest(): boolean
   onProgress(): void
 }
 
@@ -75,6 +79,8 @@ interface Flight {
   readonly draft: StoredDraft
   /** Consecutive batches have consecutive numbers. */
   readonly batch: number
+  /** Its batch is a leap (D46). */
+  readonly isLeap?: boolean
   answer: Answer
 }
 
@@ -165,7 +171,8 @@ export class Pipeline {
   private async fill(channel: DraftChannel): Promise<void> {
     const { host, queue, flights } = this
     while (this.hasRoom(channel.window)) {
-      if (queue.length - flights.length < channel.window.drafts && this.isWoken) await this.read()
+      const isBehind = flights.length === 0 && this.callAt(0)?.keystroke?.run.pace === 'behind'
+      if ((isBehind || queue.length - flights.length < channel.window.drafts) && this.isWoken) await this.read()
       if (queue.length === flights.length) return
       while (this.first?.type === 'recording') await host.life.untilSettled()
       const { first } = this
@@ -173,6 +180,8 @@ export class Pipeline {
         return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: first.refusal } })
       const isSingle = host.isProbing() || (queue.length > 1 && (await host.outbox.hasOlderUser?.()))
       const window = isSingle ? windowOfOne : channel.window
+      const leap = isSingle || channel.recall === undefined ? [] : this.nextLeap()
+      if (leap.length > 0) return this.send(channel, queue.slice(0, leap.length), leap)
       const drafts = this.hasRoom(window)
         ? this.nextBatch(window, channel.recall !== undefined && !this.hasRecalled)
         : []
@@ -186,6 +195,7 @@ export class Pipeline {
     const { flights } = this
     if (this.interruption !== undefined) return false
     if (flights.length === 0) return true
+    if (flights[0]!.isLeap) return false
     if (flights.at(-1)!.batch - flights[0]!.batch + 1 >= batches) return false
     return flights.every(({ answer: { type } }) => type === 'pending' || type === 'decided')
   }
@@ -209,6 +219,26 @@ export class Pipeline {
     const gone = expected.filter(({ id }) => !ids.has(id))
     if (gone.length > 0) this.host.life.dispatch({ type: 'not found', drafts: gone })
     await this.host.life.onRead(read)
+    const { continuations } = this.host.life
+    for (const call of continuations.leftOverBy(read)) {
+      await continuations.remove([call])
+      const at = this.queue.findIndex(({ id }) => id === call.id)
+      if (at >= this.flights.length) this.queue.splice(at, 1)
+    }
+  }
+
+  private callAt(position: number): Call | undefined {
+    const draft = this.queue[position]
+    return draft && this.host.life.state.drafts.get(draft.id)
+  }
+
+  private nextLeap(): readonly Call[] {
+    const { queue, flights, interruption } = this
+    const first = this.callAt(0)
+    if (first === undefined || flights.length > 0 || interruption || queue[0]!.serial <= this.reached) return []
+    // Without a recall, the gate holds the dependents of a creator, which therefore runs.
+    const statusOf = this.gate(false)
+    return leapFrom(first, at => (queue[at] && statusOf(queue[at]).type === 'ready' ? this.callAt(at) : undefined))
   }
 
   /** The status of the first draft, unless that is in flight. */
@@ -228,19 +258,21 @@ export class Pipeline {
     for (const draft of this.queue.slice(this.flights.length, this.flights.length + window.drafts)) {
       bytes += draft.args.length
       if ((batch.length > 0 && bytes > window.bytes) || statusOf(draft).type !== 'ready') break
+      const at = this.flights.length + batch.length
+      if (this.host.isGuest() && isWindowFull(this.callAt(at)!, distance => this.callAt(at - distance))) break
       batch.push(draft)
     }
     return batch
   }
 
-  private send(channel: DraftChannel, drafts: readonly StoredDraft[]): void {
+  private send(channel: DraftChannel, drafts: readonly StoredDraft[], leap?: readonly Call[]): void {
     const { outbox, life } = this.host
     outbox.assertTurn?.()
     life.dispatch({ type: 'sent', drafts, attempted: this.reached })
     const before = this.flights.at(-1)
-    const answers = channel.send({
+    const batch: Batch = {
       deliveries: drafts.map(draft => ({
-        draft,
+        draft: life.continuations.asSent(draft),
         isRepeated: draft.serial <= this.reached,
         isNew: this.host.newSerials.areUnsent(draft.serial, this.reached),
         withBase: hasBase(draft.mutator) ? () => life.argumentOf(draft, 'newer') : undefined,
@@ -251,10 +283,12 @@ export class Pipeline {
       attempted: this.reached,
       note: () => this.noteUpTo(drafts.at(-1)!.serial),
       isInterrupted: () => this.interruption !== undefined,
-    })
+    }
+    const isLeap = leap !== undefined
+    const answers = isLeap ? sendLeap(channel, batch, leap) : channel.send(batch)
     assert(answers.length === drafts.length, 'a channel answers each draft')
     for (const [i, draft] of drafts.entries()) {
-      const flight: Flight = { draft, batch: (before?.batch ?? 0) + 1, answer: { type: 'pending' } }
+      const flight: Flight = { draft, batch: (before?.batch ?? 0) + 1, isLeap, answer: { type: 'pending' } }
       this.flights.push(flight)
       answers[i]!.then(
         outcome => this.onAnswer(flight, answerOf(outcome)),
@@ -343,7 +377,11 @@ export class Pipeline {
     const sent = flights.at(-1)!.draft.serial
     const found = await host.life.dependentsOf(decisions, Math.max(sent, this.reached))
     const dependents = new Map(found.map(one => [one.draft.id, one]))
-    if (flights.some(({ draft, answer }) => dependents.has(draft.id) && answer.type === 'pending')) {
+    const failed = new Set([...decisions, ...found].flatMap(one => ('reason' in one.outcome ? one.draft.id : [])))
+    // D42: a successor is sent again, with the `from` that it inherits.
+    const mustReturn = ({ id }: StoredDraft) =>
+      dependents.has(id) || host.life.state.drafts.get(id)?.predecessors?.some(one => failed.has(one))
+    if (flights.some(({ draft, answer }) => mustReturn(draft) && answer.type === 'pending')) {
       this.hasRecalled = true
       channel.recall?.(decisions.at(-1)!.draft.serial)
       await this.answered()

@@ -106,7 +106,7 @@ export class Sender {
       life: options.life,
       clock: options.core.clock,
       outbox: options.outbox,
-      isSending: () => this.state.type === 'sending',
+      isSending: this.isSending,
     })
     this.unsubscribe = options.core.subscribe(status => {
       this.status = status
@@ -126,6 +126,9 @@ export class Sender {
       this.wake()
     })
   }
+
+  readonly isSending = (): boolean => this.state.type === 'sending'
+  readonly isGuest = (): boolean => this.status?.cluster.access === 'guest'
 
   /** D33. Undefined for a lone database, and for the user of a host. */
   get currentRoom(): number | undefined {
@@ -257,6 +260,7 @@ export class Sender {
       watermark: this.watermark,
       recordOf: draft => this.recordOf(draft),
       isProbing: this.isProbing,
+      isGuest: this.isGuest,
       onProgress: () => {
         this.retries = 0
       },

@@ -80,10 +80,10 @@ export class Profile {
           () => file.refuse(draft, reason, code),
           () => ({ type: 'refused', draft: { ...draft, reason, code } }),
         ),
-      remove: (draft, version, result, inserted) =>
+      remove: (draft, version, result, inserted, heir) =>
         call(
           () => file.remove(draft, version).then(() => void (version === undefined && shared.dropped.push(draft.id))),
-          () => ({ type: 'removed', id: draft.id, version, result, inserted }),
+          () => ({ type: 'removed', id: draft.id, version, result, inserted, heir }),
         ),
       drafts: () => call(() => file.drafts()),
       dropped: () => call(async () => [...shared.dropped]),
