@@ -11,7 +11,7 @@ import { type ErrorCode, errorCodes, HarmonyError } from '../../base/errors.ts'
 import { invalid } from '../../core-ports/options.ts'
 import type { DraftTarget, Fields } from '../../database/collection-layer.ts'
 import { decodeDraft, passedArgument } from '../../database/draft-format/decode.ts'
-import type { DecodedDraft } from '../../database/draft-format/types.ts'
+import { type DecodedDraft, type DraftedText, textsOf } from '../../database/draft-format/types.ts'
 import { Handle } from '../../database/handle.ts'
 import type { InnerCall } from '../../database/transaction/inner-writes.ts'
 import { decodeArgument, leavesOf } from '../format/arguments.ts'
@@ -25,7 +25,6 @@ import type { Keystroke } from './keystroke.ts'
 import { isDecided } from './machine.ts'
 import { asPrediction, type Inserted, type Prediction } from './predictions.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
-import { type Text, textsIn } from './texts.ts'
 
 /**
  * What the database does for one of its drafts. A draft that never runs needs only the first two
@@ -36,7 +35,7 @@ export interface CallHost {
   withdraw(call: Call): Promise<void>
   readonly revisions?: Revisions
   joinField?(call: Call, run: object, onPreview: Keystroke['onPreview']): void
-  textsOf?(call: Call): readonly Text[]
+  textsOf?(call: Call): readonly DraftedText[]
   isOfOtherData?(call: Call): boolean
   isSendable?(call: Call): boolean
   /** Why a schema change forbids the draft of an app's mutator to run (D38). */
@@ -175,12 +174,12 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
   }
 
   /** Its uses of `editText`, as they were at the call. */
-  get texts(): readonly Text[] {
-    return textsIn(this.decoded)
+  get texts(): readonly DraftedText[] {
+    return textsOf(this.decoded)
   }
 
   /** Likewise, with what they have inherited since (D42). */
-  get currentTexts(): readonly Text[] {
+  get currentTexts(): readonly DraftedText[] {
     return this.host.textsOf?.(this) ?? this.texts
   }
 

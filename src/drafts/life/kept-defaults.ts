@@ -12,15 +12,18 @@ import { equalBytes } from '../../base/bytes.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type { Fields } from '../../database/collection-layer.ts'
+import type { DraftedText } from '../../database/draft-format/types.ts'
 import { type FilledDefaults, idsOf, type TransactionDefaults } from '../../database/transaction/defaults.ts'
 import type { Inheritance, SharedIds } from '../format/inheritance.ts'
 import type { StoredDefaults } from '../outbox/outbox.ts'
-import type { TextStart } from './texts.ts'
 
 interface Values {
   readonly list: readonly FilledDefaults[]
   readonly bytes: Uint8Array
 }
+
+/** What a text inherits from a predecessor that fails (D42). */
+export type TextStart = Omit<DraftedText, 'to'>
 
 export interface KeptBase {
   /** Undefined if it follows from the drafts before, or is not known. */

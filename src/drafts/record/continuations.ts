@@ -16,15 +16,19 @@
 
 import { HarmonyError } from '../../base/errors.ts'
 import { withTexts } from '../../database/draft-format/encode.ts'
-import type { DecodedDraft, StoredArgument } from '../../database/draft-format/types.ts'
+import { type DecodedDraft, type DraftedText, type StoredArgument, textsOf } from '../../database/draft-format/types.ts'
 import { encodeArgument } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
+import type { TextStart } from '../life/kept-defaults.ts'
 import type { Machine, Target } from '../life/state.ts'
-import { atPlaceOf, type Text, type TextStart, textsIn } from '../life/texts.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import type { Executions } from '../preview/executions.ts'
 
 const rememberedMax = 1000
+
+/** The last of these that is at the same place of the document. */
+const atPlaceOf = <T extends TextStart>({ place }: TextStart, texts: readonly T[]): T | undefined =>
+  texts.findLast(one => one.place.length === place.length && one.place.every((name, i) => name === place[i]))
 
 const startOf = ({ place, from, after }: TextStart): TextStart => ({ place, from, ...(after && { after }) })
 const storedStarts = (call: Call): readonly TextStart[] => call.defaults.base.inherited?.starts ?? call.texts
@@ -47,7 +51,7 @@ export class Continuations {
 
   /** The argument of a new draft, in which each text names its predecessor. */
   withPredecessors(target: Target | undefined, argument: StoredArgument, decoded: DecodedDraft): StoredArgument {
-    const texts = textsIn(decoded).map(text => {
+    const texts = textsOf(decoded).map(text => {
       const former = this.editsOf(target).findLast(one => one.isOwn && atPlaceOf(text, one.texts))
       return former && atPlaceOf(text, former.texts)!.to === text.from ? { ...text, after: former.id } : text
     })
@@ -55,7 +59,7 @@ export class Continuations {
   }
 
   /** D42. @param fails Overrules what is known of a predecessor, unless it returns undefined. */
-  textsOf(call: Call, fails?: (id: string) => boolean | undefined): Text[] {
+  textsOf(call: Call, fails?: (id: string) => boolean | undefined): DraftedText[] {
     return call.texts.map(text => {
       let start = atPlaceOf(text, storedStarts(call)) ?? text
       while (start.after !== undefined && (fails?.(start.after) ?? this.hasFailed(start.after))) {
@@ -70,7 +74,7 @@ export class Continuations {
 
   /** The argument with what the draft has inherited. */
   argumentOf(call: Call, argument: unknown, texts = this.textsOf(call)): unknown {
-    return areSame(texts, call.texts) ? argument : withTexts(argument as StoredArgument, texts)
+    return areSame(texts, call.texts) ? argument : withTexts(argument, texts)
   }
 
   /** Likewise, after these runs of a preview. They may include drafts that are leaving. */

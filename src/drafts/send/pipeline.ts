@@ -23,7 +23,6 @@ import { gate, type Status } from '../life/machine.ts'
 import type { Decision, Machine, Outcome, Refusal } from '../life/state.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
-import type { Continuations } from '../record/continuations.ts'
 import { type Batch, type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
 import { isWindowFull, leapFrom, sendLeap } from './field-window.ts'
@@ -33,7 +32,12 @@ import type { ForeignRun } from './own-data.ts'
 /** The machine, and the reads and writes that the pipeline has to await. */
 export interface SentDrafts extends Machine<Call> {
   readonly seenData: { runForSender(tx: CoreTransaction, call: Call, run: ForeignRun): Promise<void> }
-  readonly continuations: Pick<Continuations, 'asSent' | 'leftOverBy' | 'remove'>
+  /** See `../record/continuations.ts`. */
+  readonly continuations: {
+    asSent(draft: StoredDraft): StoredDraft
+    leftOverBy(drafts: readonly StoredDraft[]): readonly Call[]
+    remove(calls: readonly Call[]): Promise<void>
+  }
   /** Called with the next drafts. Another tab may not have announced them, or their defaults. */
   onRead(drafts: readonly StoredDraft[]): Promise<void>
   /** The argument for a run here, or for a host with a newer schema version. */
