@@ -47,7 +47,7 @@ export interface PreviewHost extends RecordingHost {
   /** As `Bases.isAwaited`. */
   awaitsBase(call: Call): boolean
   /** Another object at each call, because a mutator may change it. */
-  argumentOf(call: Call, earlier: Executions): unknown
+  argumentOf(call: Call, earlier?: Executions): unknown
   /** Whether the preview leaves out this draft and all later ones. */
   readonly endsBefore?: ((next: Call) => boolean) | undefined
   /** Stores the defaults that a run has drawn. Never rejects. */

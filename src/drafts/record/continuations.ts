@@ -78,8 +78,8 @@ export class Continuations {
   }
 
   /** Likewise, after these runs of a preview. They may include drafts that are leaving. */
-  argumentAfter(earlier: Executions, call: Call, argument: unknown): unknown {
-    if (call.texts.length === 0) return argument
+  argumentAfter(earlier: Executions | undefined, call: Call, argument: unknown): unknown {
+    if (earlier === undefined || call.texts.length === 0) return this.argumentOf(call, argument)
     const fails = (id: string): boolean | undefined => {
       const execution = earlier.outcomeOf(id)
       return execution && execution.error !== undefined
