@@ -190,6 +190,8 @@ export default defineConfig([
     platform: 'neutral',
     target: browserTarget,
     skipNodeModulesBundle: true,
+    // An app's import map names only React or Vue.
+    noExternal: [/^diff\b/],
     dts: {
       ...declarations,
       entry: { react: '.tsbuild/integrations/bindings/react.d.ts', vue: '.tsbuild/integrations/bindings/vue.d.ts' },

@@ -6,31 +6,68 @@
  *   any                               a keystroke                                      writing
  *   any                               the newest write fails                           failed
  *   any                               a reset, or the newest draft is withdrawn        following
+ *   any                               a join has replaced that draft's document        following
+ *   not failed                        the preview of the newest draft fails            writing
  *   following  the value
- *   writing    the typed text         committed; or kept, and the value has echoed it  cooling
+ *   writing    the typed text         the newest write is confirmed                    cooling
  *   cooling    the typed text         its time is over; or echoed and blurred          resting
- *   resting    the typed text         blurred, or the value changes                    following
+ *   resting    the typed text         blurred, or the value changes; but see FLD7      following
+ *   these two                         the write is no longer confirmed                 writing
  *   failed     that, with the error
+ *
+ * A write is *confirmed* if it has committed. So is a kept draft whose preview does not fail, if
+ * the value has echoed its text, or if the device is cut off and live results have it.
  *
  * FLD1  Each keystroke is saved at once, and stays on the screen while its write has no answer.
  * FLD2  During a composition, only a keystroke changes the text.
  * FLD3  When all is answered, a blurred input shows the stored value, or its text with an error.
  * FLD4  The newest text is stored last, or its failure is shown, held by a draft, or reported.
  * FLD5  A draft is retired only for a later write that is kept, and whose text builds on it.
+ * FLD6  While the newest draft's preview fails, its text stays. While cut off, that is the error.
+ * FLD7  While cut off, a blurred input follows the value after a good preview. But a value that
+ *       has not changed since the keystroke, and is no echo, may lack drafts: the text stays.
+ * FLD8  With `merge`, an edit starts from what the shown text stands for. So it deletes no word
+ *       that the user has not seen, repeats none, and carries those of a refused keystroke.
+ * FLD9  With `merge`, a focused input follows the value after a pause, and keeps typed blanks.
  */
+import { withTypedBlanks } from './text-positions.ts'
+
+/** With `merge`: what `save` has got, and what the schema has made of `to`. */
+export interface Edit {
+  readonly from: string
+  readonly to: string
+  readonly parsed: string
+}
+
+/** What a shown text stands for. The next edit starts from it. */
+export type Origin<D> =
+  | { readonly type: 'text'; readonly text: string }
+  /** The draft is asked at the next keystroke, because the answer depends on its outcome. */
+  | { readonly type: 'edit'; readonly draft: D; readonly edit: Edit }
+
+type Preview =
+  /** `open`: there is none yet, or the commit will soon tell more. */
+  { readonly type: 'open' | 'good offline' | 'failing' } | { readonly type: 'failing offline'; readonly error: Error }
 
 /** One call of `save`. */
-interface Write {
+interface Write<D> {
   readonly number: number
   readonly text: string
   /** `drafted`: `save` has returned a draft, which is not on the disk yet. */
   readonly progress: 'running' | 'drafted' | 'kept' | 'committed'
   /** The last value that was like the text. Until there is one, the last value. */
   readonly echo: string | undefined
+  /** `old`: no other value has come since the keystroke. */
+  readonly value: 'old' | 'new'
+  readonly preview: Preview
+  /** What its text stands for. Until `save` has returned, and if it throws: what was typed over. */
+  readonly origin: Origin<D>
 }
 
 type Phase =
-  | { readonly type: 'following' | 'writing' | 'cooling' | 'resting' }
+  /** `blanks`: whose outer blanks the input shows. Typed ones end with the focus. */
+  | { readonly type: 'following'; readonly blanks: 'typed' | 'stored' }
+  | { readonly type: 'writing' | 'cooling' | 'resting' }
   /** `holder`: what has the text. A refused draft outlasts the page. */
   | { readonly type: 'failed'; readonly error: Error; readonly holder: 'draft' | 'page' }
 
@@ -40,17 +77,26 @@ export interface State<D> {
   readonly value: string | undefined
   /** What the input shows. */
   readonly text: string
+  readonly origin: Origin<D>
   readonly focus: 'blurred' | 'focused' | 'composing'
   /** Whether a component shows the field. */
   readonly isAttached: boolean
   /** It outlasts its phases, because a draft that was made offline is refused much later. */
-  readonly newest: Write | undefined
+  readonly newest: Write<D> | undefined
   /** How many writes there were. */
   readonly count: number
   /** The first write of the *run*: the keystrokes whose texts build on each other. */
   readonly runFrom: number
   /** The drafts of the run that are not retired. */
   readonly drafts: readonly { readonly number: number; readonly draft: D }[]
+}
+
+/** `save` has given a draft, or its promise has resolved without one. */
+interface Returned<D> {
+  readonly type: 'returned'
+  readonly number: number
+  readonly draft: D | undefined
+  readonly edit?: Edit | undefined
 }
 
 export type Input<D> =
@@ -60,22 +106,32 @@ export type Input<D> =
   | { readonly type: 'reset' | 'attached' | 'detached' }
   /** The time of the phase `cooling` is over. */
   | { readonly type: 'cooled' }
-  /** `save` has given a draft, or its promise has resolved without one. */
-  | { readonly type: 'returned'; readonly number: number; readonly draft: D | undefined }
+  | Returned<D>
+  | {
+      readonly type: 'previewed'
+      readonly number: number
+      readonly error: Error | undefined
+      readonly isCutOff: boolean
+    }
+  /** A join has replaced the document of this draft, so its text belongs to no stored one. */
+  | { readonly type: 'displaced'; readonly number: number }
   | { readonly type: 'kept' | 'committed' | 'withdrawn'; readonly number: number }
   /** `undecided`: the promise of `save` has rejected, but its text may be stored. */
   | { readonly type: 'failed' | 'undecided'; readonly number: number; readonly error: Error }
 
 export type Effect<D> =
-  | { readonly type: 'save'; readonly number: number; readonly text: string }
-  /** The user need not hear of the refusal of this draft. `next`: the draft that follows it. */
-  | { readonly type: 'retire'; readonly draft: D; readonly next: D | undefined }
+  | { readonly type: 'save'; readonly number: number; readonly text: string; readonly origin: Origin<D> }
+  /** The user need not hear of the refusal of this draft. */
+  | { readonly type: 'retire'; readonly draft: D }
   | { readonly type: 'lost'; readonly text: string; readonly error: Error }
 
+const following: Phase = { type: 'following', blanks: 'stored' }
+
 export const initial = <D>(value: string | undefined): State<D> => ({
-  phase: { type: 'following' },
+  phase: following,
   value,
   text: value ?? '',
+  origin: { type: 'text', text: value ?? '' },
   focus: 'blurred',
   isAttached: true,
   newest: undefined,
@@ -84,11 +140,17 @@ export const initial = <D>(value: string | undefined): State<D> => ({
   drafts: [],
 })
 
-const isKept = ({ progress }: Write): boolean => progress === 'kept' || progress === 'committed'
+const isKept = ({ progress }: Write<unknown>): boolean => progress === 'kept' || progress === 'committed'
 
 /** Whether closing the page would lose typed text that the app has not got by `onLost`. */
 export const isOnlyOnPage = <D>({ phase, newest, isAttached }: State<D>): boolean =>
   phase.type === 'failed' ? phase.holder === 'page' && isAttached : newest !== undefined && !isKept(newest)
+
+/** Why the text that is shown was not saved, or will not be. */
+export function errorIn<D>({ phase, newest }: State<D>): Error | undefined {
+  if (phase.type === 'failed') return phase.error
+  return newest?.preview.type === 'failing offline' ? newest.preview.error : undefined
+}
 
 export function step<D>(before: State<D>, input: Input<D>): { state: State<D>; effects: Effect<D>[] } {
   const effects: Effect<D>[] = []
@@ -104,11 +166,15 @@ function recorded<D>(state: State<D>, input: Input<D>, effects: Effect<D>[]): St
   const { newest, phase } = state
   switch (input.type) {
     case 'typed': {
-      const isOverOtherText = phase.type === 'following' && !isAlike(state.text, newest?.text)
-      return saving({ ...(isOverOtherText ? withNewRun(state) : state), text: input.text }, input.text, effects)
+      const { text } = input
+      const isOverOtherText =
+        newest?.origin.type === 'edit'
+          ? state.origin !== newest.origin
+          : phase.type === 'following' && !isAlike(state.text, newest?.text)
+      return saving({ ...(isOverOtherText ? withNewRun(state) : state), text }, text, effects)
     }
     case 'value':
-      return { ...state, value: input.value }
+      return { ...state, value: input.value, newest: newest && { ...newest, value: 'new' } }
     case 'focus':
       return { ...state, focus: input.focus }
     case 'attached':
@@ -119,23 +185,34 @@ function recorded<D>(state: State<D>, input: Input<D>, effects: Effect<D>[]): St
     case 'cooled':
       return phase.type === 'cooling' ? { ...state, phase: { type: 'resting' } } : state
     case 'returned':
-      return returned(state, input.number, input.draft, effects)
+      return returned(state, input, effects)
+    case 'previewed':
+      return noting(state, input.number, { preview: previewOf(input.error, input.isCutOff) })
     case 'kept':
+      return noting(retiring(state, input.number, effects), input.number, { progress: 'kept' })
     case 'committed':
-      return advanced(retiring(state, input.number, effects), input.number, input.type)
+      return noting(retiring(state, input.number, effects), input.number, { progress: 'committed', preview: open })
     case 'withdrawn':
+    case 'displaced':
       return input.number === newest?.number ? withNewRun(state) : state
     case 'failed':
     case 'undecided':
-      if (input.type === 'undecided' && input.number !== newest?.number) return ended(state, input.number, effects)
+      if (input.type === 'undecided' && input.number !== newest?.number) return ended(state, effects)
       if (input.number !== newest?.number || phase.type === 'failed') return state
       return { ...state, phase: { type: 'failed', error: input.error, holder: isKept(newest) ? 'draft' : 'page' } }
   }
 }
 
+const open: Preview = { type: 'open' }
+
+function previewOf(error: Error | undefined, isCutOff: boolean): Preview {
+  if (error === undefined) return isCutOff ? { type: 'good offline' } : open
+  return isCutOff ? { type: 'failing offline', error } : { type: 'failing' }
+}
+
 const withNewRun = <D>(state: State<D>): State<D> => ({
   ...state,
-  phase: { type: 'following' },
+  phase: following,
   newest: undefined,
   runFrom: state.count + 1,
   drafts: [],
@@ -143,26 +220,30 @@ const withNewRun = <D>(state: State<D>): State<D> => ({
 
 function saving<D>(state: State<D>, text: string, effects: Effect<D>[]): State<D> {
   const number = state.count + 1
-  effects.push({ type: 'save', number, text })
-  const newest: Write = { number, text, progress: 'running', echo: undefined }
+  const { origin } = state
+  effects.push({ type: 'save', number, text, origin })
+  const newest: Write<D> = { number, text, progress: 'running', echo: undefined, value: 'old', preview: open, origin }
   return { ...state, phase: { type: 'writing' }, newest, count: number }
 }
 
-const advanced = <D>(state: State<D>, number: number, progress: Write['progress']): State<D> =>
-  number === state.newest?.number ? { ...state, newest: { ...state.newest, progress } } : state
+/** Only the newest write counts. */
+const noting = <D>(state: State<D>, number: number, news: Partial<Write<D>>): State<D> =>
+  number === state.newest?.number ? { ...state, newest: { ...state.newest, ...news } } : state
 
-function returned<D>(before: State<D>, number: number, draft: D | undefined, effects: Effect<D>[]): State<D> {
-  const state =
-    draft === undefined
-      ? advanced(retiring(before, number, effects), number, 'committed')
-      : advanced(withDraft(before, number, draft), number, 'drafted')
-  return ended(state, number, effects)
+function returned<D>(before: State<D>, { number, draft, edit }: Returned<D>, effects: Effect<D>[]): State<D> {
+  const state = draft === undefined ? retiring(before, number, effects) : withDraft(before, number, draft)
+  if (number !== state.newest?.number) return ended(state, effects)
+  const origin: Origin<D> =
+    draft === undefined || edit === undefined
+      ? { type: 'text', text: state.newest.text }
+      : { type: 'edit', draft, edit }
+  return noting({ ...state, origin }, number, { progress: draft === undefined ? 'committed' : 'drafted', origin })
 }
 
-function ended<D>(state: State<D>, number: number, effects: Effect<D>[]): State<D> {
+/** A call of `save` has ended that is not the newest. */
+function ended<D>(state: State<D>, effects: Effect<D>[]): State<D> {
   const { newest, phase, isAttached } = state
-  if (newest === undefined || newest.number === number || newest.progress === 'running' || phase.type === 'failed')
-    return state
+  if (newest === undefined || newest.progress === 'running' || phase.type === 'failed') return state
   // An older save has ended last, so it may have overwritten the newest text.
   if (isAttached) return saving(state, newest.text, effects)
   // By now, `save` may name another document, or another input may have newer text.
@@ -175,28 +256,51 @@ const withDraft = <D>(state: State<D>, number: number, draft: D): State<D> =>
 
 /** Retires the drafts before a write that is kept. */
 function retiring<D>(state: State<D>, number: number, effects: Effect<D>[]): State<D> {
-  const next = state.drafts.find(one => one.number === number)?.draft
-  for (const one of state.drafts) if (one.number < number) effects.push({ type: 'retire', draft: one.draft, next })
+  for (const one of state.drafts) if (one.number < number) effects.push({ type: 'retire', draft: one.draft })
   return { ...state, drafts: state.drafts.filter(one => one.number >= number) }
 }
 
 const plain = (text: string | undefined): string | undefined => text?.trim().toLowerCase()
 
-/** This only ends a wait early. If a schema changes more than that, the commit ends the wait. */
+/** This only ends a wait early. If a schema changes more than that, a preview or commit does. */
 const isAlike = (value: string | undefined, text: string | undefined): boolean => plain(value) === plain(text)
 
 /** Takes the steps that are due, and sets the text. */
-function settled<D>(state: State<D>): State<D> {
-  const { value, focus } = state
-  let { phase, newest } = state
-  if (newest !== undefined && (phase.type === 'writing' || phase.type === 'cooling')) {
-    if (isAlike(value, newest.text) || !isAlike(newest.echo, newest.text)) newest = { ...newest, echo: value }
-    const isEchoed = isAlike(newest.echo, newest.text)
-    if (newest.progress === 'committed' || (newest.progress === 'kept' && isEchoed)) phase = { type: 'cooling' }
-    if (phase.type === 'cooling' && isEchoed && focus === 'blurred') phase = { type: 'resting' }
+function settled<D>(before: State<D>): State<D> {
+  const state = withEcho(before)
+  const phase = duePhase(state)
+  return { ...state, phase, ...(state.focus !== 'composing' && shownIn(phase, state)) }
+}
+
+const isEchoed = ({ echo, text }: Write<unknown>): boolean => isAlike(echo, text)
+
+function withEcho<D>(state: State<D>): State<D> {
+  const { phase, newest, value } = state
+  if (newest === undefined || (phase.type !== 'writing' && phase.type !== 'cooling')) return state
+  return isAlike(value, newest.text) || !isEchoed(newest) ? { ...state, newest: { ...newest, echo: value } } : state
+}
+
+function duePhase<D>({ phase, newest, value, focus }: State<D>): Phase {
+  if (newest === undefined || phase.type === 'failed') return phase
+  const { progress, preview, origin } = newest
+  if (preview.type === 'failing' || preview.type === 'failing offline') return { type: 'writing' }
+  if (phase.type === 'following') return focus === 'blurred' ? following : phase
+  const isInValue = progress === 'committed' || (progress === 'kept' && isEchoed(newest))
+  if (!isInValue && !(progress === 'kept' && preview.type === 'good offline')) return { type: 'writing' }
+  if (phase.type !== 'resting' && !(isEchoed(newest) && focus === 'blurred')) return { type: 'cooling' }
+  if (focus === 'composing' || (!isInValue && newest.value === 'old')) return phase
+  if (focus === 'blurred') return following
+  if (origin.type === 'text') return value === newest.echo ? phase : following
+  return value === origin.edit.parsed ? phase : { type: 'following', blanks: 'typed' }
+}
+
+function shownIn<D>(phase: Phase, { newest, value }: State<D>): Pick<State<D>, 'text' | 'origin'> {
+  if (phase.type !== 'following') return { text: newest!.text, origin: newest!.origin }
+  const stored = { type: 'text', text: value ?? '' } as const
+  if (newest?.origin.type !== 'edit') return { text: stored.text, origin: stored }
+  const { to, parsed } = newest.origin.edit
+  return {
+    text: phase.blanks === 'typed' ? withTypedBlanks(to, parsed, stored.text) : stored.text,
+    origin: value === parsed ? newest.origin : stored,
   }
-  if (phase.type === 'resting' && (focus === 'blurred' || (focus === 'focused' && value !== newest!.echo)))
-    phase = { type: 'following' }
-  const text = focus === 'composing' ? state.text : phase.type === 'following' ? (value ?? '') : newest!.text
-  return { ...state, phase, newest, text }
 }

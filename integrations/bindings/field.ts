@@ -1,12 +1,29 @@
 /** `useField` for all libraries: connects `field-machine.ts` to an input and to `save`. */
 import type { Draft, Key } from '../../src/api/types.ts'
+import { editText } from '../../src/collections/operators.ts'
+import type { FieldDraft } from '../../src/drafts/life/field-draft.ts'
 import { hasFocus, replaceText, type TextElement } from './caret.ts'
-import { type Effect, type Input, initial, isOnlyOnPage, type State, step } from './field-machine.ts'
+import {
+  type Edit,
+  type Effect,
+  errorIn,
+  type Input,
+  initial,
+  isOnlyOnPage,
+  type Origin,
+  type State,
+  step,
+} from './field-machine.ts'
 
 /** Returns the write of this text: a draft, or a promise that resolves once the text is stored. */
 export type SaveText = (text: string) => Draft | PromiseLike<unknown>
 
 export interface FieldOptions {
+  /**
+   * Keeps what others write into the same text meanwhile. `save` then gets an `editText` in place
+   * of the text. It must pass that to `update` or `upsert` of `db.draft`, and return the draft.
+   */
+  readonly merge?: boolean | undefined
   /**
    * Receives text whose write has failed, if no input shows it any more and no refused draft has
    * it. By default, the error goes to the console.
@@ -42,8 +59,8 @@ interface View {
   readonly error: Error | undefined
 }
 
-/** With the internal method of `src/drafts/life/call.ts`. */
-type OwnDraft = Draft & { supersede?(former: Draft): Promise<void> }
+/** An app may also return a copy from `db.drafts`, which has only the public members. */
+type OwnDraft = Draft & Partial<FieldDraft>
 
 /** How long the value may lag behind a write that is confirmed. */
 const coolingMs = 1000
@@ -55,6 +72,8 @@ export const nameOfKey = (key: Key): string =>
 export class FieldDriver {
   private state: State<OwnDraft>
   private view: View
+  /** Names the machine's present run to its drafts. */
+  private run = {}
   private save: SaveText
   private options: FieldOptions
   /** The input, while it has the focus. */
@@ -147,6 +166,7 @@ export class FieldDriver {
     const before = this.state
     const { state, effects } = step(before, input)
     this.state = state
+    if (state.runFrom !== before.runFrom) this.run = {}
     if (state.phase.type !== 'cooling') clearTimeout(this.cooling)
     else if (before.phase.type !== 'cooling')
       this.cooling = setTimeout(() => this.dispatch({ type: 'cooled' }), coolingMs)
@@ -159,8 +179,8 @@ export class FieldDriver {
   private readonly askToStay = (event: Event): void => event.preventDefault()
 
   private show(): void {
-    const { text, phase, isAttached } = this.state
-    const error = phase.type === 'failed' ? phase.error : undefined
+    const { text, isAttached } = this.state
+    const error = errorIn(this.state)
     if (text === this.view.text && error === this.view.error) return
     // Before the library renders the text, which then finds nothing to change.
     if (isAttached && this.element !== undefined && text !== this.view.text) replaceText(this.element, text)
@@ -169,50 +189,85 @@ export class FieldDriver {
   }
 
   private perform(effect: Effect<OwnDraft>): void {
-    if (effect.type === 'save') this.write(effect.number, effect.text)
-    else if (effect.type === 'retire') retire(effect.draft, effect.next)
+    if (effect.type === 'save') this.write(effect.number, effect.text, effect.origin)
+    else if (effect.type === 'retire') retire(effect.draft)
     else if (this.options.onLost !== undefined) this.options.onLost(effect.text, effect.error)
     else console.error('useField: typed text was not saved; pass onLost to keep it', effect.error)
   }
 
-  private write(number: number, text: string): void {
-    const fail = (thrown: unknown): void => this.dispatch({ type: 'failed', number, error: errorOf(thrown) })
-    const follow = (result: unknown): void => {
-      const draft = isDraft(result) ? result : undefined
-      this.dispatch({ type: 'returned', number, draft })
-      const onRefused = (thrown: unknown): void => {
-        if (draft!.code === 'ABORTED') this.dispatch({ type: 'withdrawn', number })
-        // A closed database sends the draft after its next start.
-        else if (Object(thrown).code !== 'CLOSED') fail(thrown)
-      }
-      draft?.kept.then(() => {
-        this.dispatch({ type: 'kept', number })
-        draft.committed.then(() => this.dispatch({ type: 'committed', number }), onRefused)
-      }, fail)
-    }
-    const { save } = this
-    let result: ReturnType<SaveText>
+  private write(number: number, text: string, origin: Origin<OwnDraft>): void {
+    const { save, run } = this
+    let saved: Saved
     try {
-      result = save(text)
+      saved = this.options.merge ? saveEdit(save, textOf(origin), text) : { result: save(text) }
     } catch (thrown) {
-      fail(thrown)
+      this.fail(number, thrown)
       return
     }
+    const onReturned = (result: unknown): void => {
+      const draft = isDraft(result) ? result : undefined
+      this.dispatch({ type: 'returned', number, draft, edit: saved.edit })
+      if (draft !== undefined) this.follow(number, draft, run)
+    }
     const onRejected = (thrown: unknown): void => {
-      if (Object(thrown).maybeCommitted === false) fail(thrown)
+      if (Object(thrown).maybeCommitted === false) this.fail(number, thrown)
       else this.dispatch({ type: 'undecided', number, error: errorOf(thrown) })
     }
-    if (isDraft(result)) follow(result)
-    else Promise.resolve(result).then(follow, onRejected)
+    if (isDraft(saved.result)) onReturned(saved.result)
+    else Promise.resolve(saved.result).then(onReturned, onRejected)
   }
+
+  /** Tells the machine what becomes of a draft. */
+  private follow(number: number, draft: OwnDraft, run: object): void {
+    const isDisplaced = (code: unknown): boolean => code === 'ABSENT' && draft.isOfOtherData === true
+    const onRefused = (thrown: unknown): void => {
+      if (draft.code === 'ABORTED') this.dispatch({ type: 'withdrawn', number })
+      else if (isDisplaced(draft.code)) this.dispatch({ type: 'displaced', number })
+      // A closed database sends the draft after its next start.
+      else if (Object(thrown).code !== 'CLOSED') this.fail(number, thrown)
+    }
+    const onKept = (): void => {
+      this.dispatch({ type: 'kept', number })
+      draft.committed.then(() => this.dispatch({ type: 'committed', number }), onRefused)
+    }
+    draft.kept.then(onKept, thrown => this.fail(number, thrown))
+    draft.joinField?.(run, ({ error, isCutOff }) => {
+      // The refusal may be far off, and a keystroke before it would overwrite the room's document.
+      if (isDisplaced(Object(error).code)) this.dispatch({ type: 'displaced', number })
+      else this.dispatch({ type: 'previewed', number, error, isCutOff })
+    })
+  }
+
+  private fail(number: number, thrown: unknown): void {
+    this.dispatch({ type: 'failed', number, error: errorOf(thrown) })
+  }
+}
+
+interface Saved {
+  readonly result: ReturnType<SaveText>
+  readonly edit?: Edit
 }
 
 const isDraft = (result: unknown): result is OwnDraft => typeof Object(result).withdraw === 'function'
 
-/** If either step fails, the older draft stays, which loses nothing. */
-function retire(draft: OwnDraft, next: OwnDraft | undefined): void {
+const textOf = (origin: Origin<OwnDraft>): string =>
+  origin.type === 'text' ? origin.text : origin.draft.nextFromOf!(origin.edit.from, origin.edit.to)!
+
+/** @throws Unless `save` returns the draft of this edit. Only that knows the next one's `from`. */
+function saveEdit(save: SaveText, from: string, to: string): Saved {
+  const result = save(editText(from, to))
+  const parsed = isDraft(result) ? result.nextFromOf?.(from, to) : undefined
+  if (parsed !== undefined) return { result, edit: { from, to, parsed } }
+  // The error below already says that this write has failed.
+  if (!isDraft(result)) Promise.resolve(result).catch(() => {})
+  throw new TypeError(
+    'useField: with merge, save must pass its argument to update or upsert of db.draft, and return that draft at once',
+  )
+}
+
+/** If this fails, the refused draft stays, which loses nothing. */
+function retire(draft: OwnDraft): void {
   draft.committed.catch(() => draft.dismiss()).catch(() => {})
-  next?.supersede?.(draft).catch(() => {})
 }
 
 /** A refusal gives its cause, so that a draft and a direct write fail with the same error. */

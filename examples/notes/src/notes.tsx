@@ -76,13 +76,13 @@ function Photo({ db, note }: { db: Db; note: Note }) {
   return url && <img src={url} alt={file?.name} />
 }
 
-/** Each field is saved by itself, so two devices can change different fields of one note. */
+/** Each field is saved by itself, and the text keeps what two devices have typed into it. */
 function Editor({ db, note, onClose }: { db: Db; note: Note; onClose: () => void }) {
   const { notes, photos } = db.draft
   const [problem, setProblem] = useState<string>()
   const change = (fields: Partial<Note>) => notes.update(note.id, fields)
   const title = useField([note.id], note.title, title => change({ title }))
-  const body = useField([note.id], note.body, body => change({ body }))
+  const body = useField([note.id], note.body, body => change({ body }), { merge: true })
   const tags = useField([note.id], note.tags.join(' '), text => change({ tags: text.match(/[^\s,#]+/g) ?? [] }))
   const error = title.error ?? body.error ?? tags.error
   const attach = (file: File | undefined) => {

@@ -1,15 +1,15 @@
 /** `useField` over the drafts of a device that loses its connection, in virtual time. */
 import { expect, onTestFinished, test } from 'vitest'
-import { effectScope } from 'vue'
+import { effectScope, watch } from 'vue'
 import { z } from 'zod'
-import { type SaveText, useField, useLive } from '../../../integrations/bindings/vue.ts'
+import { type FieldOptions, type SaveText, useField, useLive } from '../../../integrations/bindings/vue.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { collection, increment, patch, type Transaction } from '../../../src/index.ts'
 
 const trips = collection({
   schema: z.object({
     id: z.string(),
-    notes: z.string().trim().default(''),
+    notes: z.string().trim().max(1000, 'too long').default(''),
     title: z.string().default(''),
     edits: z.number().default(0),
     editedAt: z.date().optional(),
@@ -45,7 +45,8 @@ async function devices(seed: string) {
     bob: bob!.db,
     db,
     scope,
-    field: (save: SaveText) => scope.run(() => useField(['bern'], () => trip.value?.notes, save))!,
+    field: (save: SaveText, options?: FieldOptions) =>
+      scope.run(() => useField(['bern'], () => trip.value?.notes, save, options))!,
     async type(field: { set(text: string): void }, text: string, onKey = (): unknown => undefined) {
       for (let end = 1; end <= text.length; end++) {
         field.set(text.slice(0, end))
@@ -193,4 +194,48 @@ test('the input shows the stored text when the app withdraws the newest draft', 
   await cluster.run(db.drafts.current![0]!.withdraw())
   await cluster.advance(100)
   expect([notes.input.value, notes.error]).toEqual(['', undefined])
+})
+
+test("with merge, offline keys leave one draft, and keep a partner's line", async () => {
+  const { cluster, db, bob, field, type, reconnect } = await devices('merged')
+  const notes = field(notes => db.draft.trips.update('bern', { notes }), { merge: true })
+  await type(notes, sentence)
+  expect(db.drafts.current).toHaveLength(1)
+  await cluster.run(bob.collections.trips.update('bern', { notes: 'Bring a coat.' }))
+  const both = `Bring a coat.\n${sentence}`
+  expect([(await reconnect())?.notes, notes.input.value]).toEqual([both, both])
+})
+
+test('with merge, a refused text never leaves the input, and the next key carries it', async () => {
+  const { cluster, db, bob, field, type, reconnect } = await devices('too long')
+  const notes = field(notes => db.draft.trips.update('bern', { notes }), { merge: true })
+  await type(notes, 'Bring a coat')
+  const shown: string[] = []
+  onTestFinished(
+    watch(
+      () => notes.input.value,
+      text => shown.push(text),
+      { flush: 'sync' },
+    ),
+  )
+  await cluster.run(bob.collections.trips.update('bern', { notes: 'z'.repeat(999) }))
+  await reconnect()
+  expect([shown, notes.error]).toMatchObject([[], { issues: [{ message: 'too long' }] }])
+  await cluster.run(bob.collections.trips.update('bern', { notes: 'Ferry' }))
+  notes.set('Bring a coat.')
+  expect([(await reconnect())?.notes, db.drafts.current]).toEqual(['Ferry\nBring a coat.', []])
+})
+
+test('with merge, anything but the draft of the edit is an error', async () => {
+  const { db, field, type } = await devices('wrong saves')
+  const saves: SaveText[] = [
+    async notes => db.draft.trips.update('bern', { notes }),
+    () => db.draft.trips.update('bern', { title: 'Bern' }),
+    () => Promise.reject(new Error('no')),
+  ]
+  for (const save of saves) {
+    const notes = field(save, { merge: true, onLost() {} })
+    await type(notes, 'a')
+    expect([notes.input.value, notes.error?.message]).toEqual(['a', expect.stringContaining('that draft at once')])
+  }
 })

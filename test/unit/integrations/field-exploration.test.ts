@@ -1,6 +1,7 @@
 /** The machine of `useField`, in every order of events. */
 import { afterAll, expect, it } from 'vitest'
 import { bundle, removeBundles } from '../../support/mutated-bundle.ts'
+import * as previews from './field-preview-world.ts'
 import type * as FieldWorld from './field-world.ts'
 import { explore, type Scene } from './field-world.ts'
 
@@ -30,10 +31,10 @@ it.each(['draft', 'promise'] as const)('they hold for three keys over a %s', sav
 
 const faults: readonly (readonly [rule: string, how: string, scene: keyof typeof scenes, from: string, to: string])[] =
   [
-    ['FLD1', 'an echo counts before the draft is kept', 'drafts', "newest.progress === 'kept' && isEchoed", 'isEchoed'],
-    ['FLD2', 'a composition is ignored', 'drafts', "focus === 'composing' ? state.text", 'false ? state.text'],
+    ['FLD1', 'an echo counts before the draft is kept', 'drafts', "progress === 'kept' && isEchoed", 'isEchoed'],
+    ['FLD2', 'a composition is ignored', 'drafts', "state.focus !== 'composing' && ", ''],
     ['FLD3', 'an older failure is shown', 'drafts', 'input.number !== newest?.number ||', 'newest === undefined ||'],
-    ['FLD3', 'a blur ends no rest', 'drafts', "(focus === 'blurred' || (focus", '((focus'],
+    ['FLD3', 'a blur ends no rest', 'drafts', "if (focus === 'blurred') return following", ''],
     [
       'FLD4',
       'overtaken text is not saved again',
@@ -51,4 +52,32 @@ it.each(faults)('%s is broken if %s', async (rule, _how, scene, from, to) => {
   const mutation = { file: 'integrations/bindings/field-machine.ts', edits: [[from, to]] } as const
   const mutated = (await import(await bundle('test/unit/integrations/field-world.ts', mutation))) as typeof FieldWorld
   expect(mutated.explore(scenes[scene]).broken).toMatch(rule)
+})
+
+const previewScenes = {
+  'previews that fail': { keys: ['x', 'y'], events: ['take', 'connect'] },
+  'a text without an echo': { keys: ['x,', 'y'], events: ['edit', 'connect'] },
+  'a value without drafts': { keys: ['x', 'y'], events: ['connect'], lacksDrafts: true },
+  'merged edits': { keys: ['x ', 'y'], merge: true, events: ['edit', 'connect', 'compose'] },
+  'merged edits that fail': { keys: ['x', 'y'], merge: true, events: ['edit', 'take', 'connect'] },
+} satisfies Record<string, previews.Scene>
+
+it.each(Object.entries(previewScenes))('FLD6 to FLD9 hold over %s', (_name, scene) => {
+  const { states, broken } = previews.explore(scene)
+  expect(broken).toBeUndefined()
+  expect(states).toBeGreaterThan(300)
+})
+
+it.each<[rule: string, how: string, scene: keyof typeof previewScenes, from: string, to: string]>([
+  ['FLD6', 'a failure counts only offline', 'previews that fail', "preview.type === 'failing' || ", ''],
+  ['FLD7', 'a preview confirms nothing', 'a text without an echo', "preview.type === 'good offline'", 'false'],
+  ['FLD7', 'an old value is followed', 'a value without drafts', "newest.value === 'old'", 'false'],
+  ['FLD8', 'a followed value is no origin', 'merged edits', 'value === parsed ?', 'true ?'],
+  ['FLD8', "a partner's text continues the run", 'merged edits', 'state.origin !== newest.origin', 'false'],
+  ['FLD9', 'an early edit passes for the echo', 'merged edits', '=== origin.edit.parsed', '=== newest.echo'],
+  ['FLD9', 'blanks are dropped', 'merged edits', "phase.blanks === 'typed'", 'false'],
+])('%s is broken if %s', async (rule, _how, scene, from, to) => {
+  const mutation = { file: 'integrations/bindings/field-machine.ts', edits: [[from, to]] } as const
+  const path = await bundle('test/unit/integrations/field-preview-world.ts', mutation)
+  expect(((await import(path)) as typeof previews).explore(previewScenes[scene]).broken).toMatch(rule)
 })

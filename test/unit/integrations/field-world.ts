@@ -3,6 +3,7 @@
  * edit, focus, composition, reset and unmounting. The oracle reads only what a user or app sees.
  */
 import { type Input, initial, isOnlyOnPage, type State, step } from '../../../integrations/bindings/field-machine.ts'
+import { check, type Move as MoveIn, type Outcome, search } from './field-search.ts'
 
 export interface Scene {
   /** The text after each keystroke. */
@@ -37,12 +38,6 @@ interface World {
   lost: string[]
 }
 
-class Broken extends Error {}
-
-function check(holds: boolean, rule: string): void {
-  if (!holds) throw new Broken(rule)
-}
-
 const callOf = (world: World, number: number): Call => world.calls[number - 1]!
 const isOpen = ({ stage }: Call): boolean => !['stored', 'refused', 'failed', 'withdrawn'].includes(stage)
 const isSafe = ({ stage }: Call): boolean => ['kept', 'stored', 'refused'].includes(stage)
@@ -71,7 +66,6 @@ function give(world: World, input: Input<number>): void {
       const former = callOf(world, effect.draft)
       const later = world.calls.slice(former.number).filter(call => isSafe(call) && call.run === former.run)
       check(later.length > 0, 'FLD5 a draft is retired although no later write has its text')
-      check(effect.next === undefined || later.includes(callOf(world, effect.next)), 'FLD5 its successor is not kept')
     }
   }
 }
@@ -97,7 +91,7 @@ function checkState(world: World, scene: Scene): void {
   if (isQuiet && field.focus === 'blurred' && !hasError) check(field.text === world.stored, 'FLD3 the value is hidden')
 }
 
-type Move = readonly [name: string, make: (world: World) => void]
+type Move = MoveIn<World>
 
 function* answers({ number, text, stage }: Call, world: World, scene: Scene): Generator<Move> {
   const move = (to: Call['stage'], input?: Input<number>): Move => [
@@ -163,8 +157,7 @@ function* moves(world: World, scene: Scene): Generator<Move> {
   if (text !== undefined) yield [`"${text}" is typed`, type]
 }
 
-/** `broken` has the rule, and the shortest order that breaks it. */
-export function explore(scene: Scene): { readonly states: number; readonly broken?: string } {
+export function explore(scene: Scene): Outcome {
   const start: World = {
     field: initial('a'),
     calls: [],
@@ -177,23 +170,20 @@ export function explore(scene: Scene): { readonly states: number; readonly broke
     hasReset: false,
     lost: [],
   }
-  const seen = new Set<string>()
-  const queue = new Set([{ world: start, path: '' }])
-  for (const one of queue) {
-    queue.delete(one)
-    const { world, path } = one
-    for (const [name, make] of moves(world, scene)) {
-      const calls = world.calls.map(call => ({ ...call }))
-      const next = { ...world, calls, outbox: [...world.outbox], lost: [...world.lost] }
-      try {
-        make(next)
-        checkState(next, scene)
-      } catch (error) {
-        if (!(error instanceof Broken)) throw error
-        return { states: seen.size, broken: `${error.message}: ${path}${name}` }
-      }
-      if (seen.size < seen.add(JSON.stringify(next)).size) queue.add({ world: next, path: `${path}${name}, ` })
-    }
-  }
-  return { states: seen.size }
+  return search(start, {
+    moves: world => moves(world, scene),
+    copy: world => ({
+      ...world,
+      calls: world.calls.map(call => ({ ...call })),
+      outbox: [...world.outbox],
+      lost: [...world.lost],
+    }),
+    check: world => checkState(world, scene),
+    // These members matter only for previews and edits, which `field-preview-world.ts` explores.
+    essence: ({ field: { origin: _, newest, ...field }, ...world }) => [
+      world,
+      field,
+      newest && [newest.number, newest.text, newest.progress, newest.echo],
+    ],
+  })
 }

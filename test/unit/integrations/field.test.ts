@@ -8,6 +8,7 @@ import { renderToString as renderVue } from 'vue/server-renderer'
 import { z } from 'zod'
 import { replaceText, type TextElement } from '../../../integrations/bindings/caret.ts'
 import * as react from '../../../integrations/bindings/react.ts'
+import { withTypedBlanks } from '../../../integrations/bindings/text-positions.ts'
 import { type SaveText, useField } from '../../../integrations/bindings/vue.ts'
 import type { Key, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
@@ -105,18 +106,6 @@ it('keeps the caret if the schema has trimmed the typed text', () => {
   const element = elementOf('Alpha ', 2)
   replaceText(element as unknown as TextElement, 'The Alpha')
   expect(element.selectionStart).toBe(6)
-})
-
-it('puts the caret back if the text returns, unless the user has moved it', () => {
-  const element = elementOf('Oat bar', 7) as unknown as TextElement
-  replaceText(element, 'Oat b')
-  replaceText(element, 'Oat ba')
-  replaceText(element, 'Oat bar')
-  expect(element.selectionStart).toBe(7)
-  replaceText(element, 'Oat ba')
-  element.setSelectionRange(2, 2)
-  replaceText(element, 'Oat bar')
-  expect(element.selectionStart).toBe(2)
 })
 
 it('is read-only while the value is loading', async () => {
@@ -275,6 +264,12 @@ it.each([
   ['one tw|o three', 'one three', 'one t|hree'],
   ['a one |two b', 'A one two B!', 'A one |two B!'],
   ['one|', '', '|'],
+  ['tea\nmi|lk\nrye', 'green tea\nmint\nmilk\nrye bun', 'green tea\nmint\nmi|lk\nrye bun'],
+  ['tea\nmilk|', 'green tea\nmilk\nrye', 'green tea\nmilk|\nrye'],
+  ['mi|lk', 'mint\nmilk', 'mint\nmi|lk'],
+  ['buy oat mi|lk today', 'do buy oat milk on Monday', 'do buy oat mi|lk on Monday'],
+  ['tea\nmi|lk\nrye', 'tea\nrye', 'tea\n|rye'],
+  ['Alpha |', 'The Alpha', 'The Alpha|'],
 ])('the selection of "%s" stays in "%s"', (before, text, after) => {
   const parse = (marked: string) => {
     const start = marked.search(/[|[]/)
@@ -283,6 +278,16 @@ it.each([
   const element = elementOf(...parse(before))
   replaceText(element as unknown as TextElement, text)
   expect([element.value, element.selectionStart, element.selectionEnd]).toEqual(parse(after))
+})
+
+it.each([
+  ['oat ', 'tea\noat', 'tea\noat '],
+  ['oat ', 'oat\nrye', 'oat \nrye'],
+  [' oat\n', 'oat', ' oat\n'],
+  ['oat ', 'oats', 'oats'],
+  [' oat ', 'rye', 'rye'],
+])('the blanks of %j make %j into %j', (typed, value, shown) => {
+  expect(withTypedBlanks(typed, typed.trim(), value)).toBe(shown)
 })
 
 it('renders the value on a server', async () => {
