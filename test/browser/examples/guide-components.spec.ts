@@ -52,7 +52,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
 
   async 'text-fields'(page, show) {
     const inVue = `async div => { if (div) (await import('vue')).createApp(VueName, { id: 'b' }).mount(div) }`
-    await show(`<Item id="b" /><div ref={div => void (${inVue})(div)} />`)
+    await show(`<Item id="b" /><Notes id="b" /><div ref={div => void (${inVue})(div)} />`)
     const inputs = [page.locator('input').first(), page.locator('input').nth(1)] as const
     for (const [input, other] of [inputs, [inputs[1], inputs[0]]] as const) {
       await expect(input).toHaveValue('Tea')
