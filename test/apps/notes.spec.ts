@@ -285,6 +285,86 @@ test('a sentence in a deleted note leaves one notice @once', async ({ app, newDe
   expectNothingUncaught(first, before, mobile)
 })
 
+/** The editor's text, with a bar at the caret. */
+const markedText = (tab: Tab) =>
+  tab.run(() => {
+    const { value = '', selectionStart = 0 } = document.querySelector('textarea') ?? {}
+    return `${value.slice(0, selectionStart)}|${value.slice(selectionStart)}`
+  })
+
+const placeCaret = (tab: Tab, after: string) =>
+  until(`"${after}" in the editor`, () =>
+    tab.run(after => {
+      const editor = document.querySelector('textarea')
+      if (!editor?.value.includes(after)) return false
+      const at = editor.value.indexOf(after) + after.length
+      editor.focus()
+      editor.setSelectionRange(at, at)
+      return true
+    }, after),
+  )
+
+/** Each key goes wherever the caret is by then. */
+async function typeAtCaret(tab: Tab, text: string): Promise<void> {
+  for (const key of text) await tab.run(key => void document.execCommand('insertText', false, key), key)
+}
+
+test('two devices type into one note, offline and at 300 ms', async ({ app, newDevice, newTab }, info) => {
+  await app.start()
+  const [laptop, phone] = [await newDevice(), await newDevice()]
+  const first = await newTab(laptop.url)
+  await write(first, 'Lisbon', 'Friday: tram\nSaturday: market\nSunday: ferry')
+  const second = await newTab(phone.url + (await linkOf(first)))
+  await second.press('Sync both')
+  await shows(second, 'dialog')
+  await titles(second, 'Lisbon')
+  for (const tab of [first, second]) await isStored(tab)
+  // The devices may have a direct link, which no line carries.
+  for (const tab of [first, second]) await tab.close()
+  for (const line of [laptop, phone]) line.cut()
+
+  async function editOffline(url: string, after: string, text: string): Promise<Tab> {
+    const tab = await newTab(url)
+    await status(tab, 'Not synced')
+    await tab.press('Lisbon')
+    await placeCaret(tab, after)
+    await typeAtCaret(tab, text)
+    await until('the keys to be kept', () =>
+      tab.run(() => dispatchEvent(new Event('beforeunload', { cancelable: true }))),
+    )
+    await tab.reload()
+    await shows(tab, '.waits span', expect.stringContaining(after + text))
+    return tab
+  }
+  const desk = await editOffline(laptop.url, 'tram', ' 28')
+  const mobile = await editOffline(phone.url, 'market', ' hall')
+  await picture(mobile, info.outputPath('offline'))
+  for (const line of [laptop, phone]) line.shape = { roundTripMs: 300, bytesPerMs: 1000 }
+  await Promise.all([reconnect(laptop, desk), reconnect(phone, mobile)])
+  for (const tab of [desk, mobile]) {
+    await shows(tab, '.note:not(.waits) span', 'Friday: tram 28\nSaturday: market hall\nSunday: ferry')
+    await tab.press('Lisbon')
+  }
+  await picture(desk, info.outputPath('merged'))
+
+  await test.step('each caret stays in its word', async () => {
+    await placeCaret(desk, '28')
+    await placeCaret(mobile, 'Saturday: ')
+    await Promise.all([typeAtCaret(desk, ' uphill'), typeAtCaret(mobile, 'the ')])
+    await placeCaret(desk, 'ferry')
+    await Promise.all([typeAtCaret(desk, ' ho'), typeAtCaret(mobile, 'fi')])
+    const text = (saturday: string, sunday: string): string =>
+      `Friday: tram 28 uphill\nSaturday: the ${saturday}market hall\nSunday: ferry ${sunday}`
+    const both = () => Promise.all([desk, mobile].map(markedText))
+    await expect.poll(both).toEqual([text('fi', 'ho|'), text('fi|', 'ho')])
+    await Promise.all([typeAtCaret(desk, 'me'), typeAtCaret(mobile, 'sh ')])
+    await expect.poll(both).toEqual([text('fish ', 'home|'), text('fish |', 'home')])
+  })
+  await picture(mobile, info.outputPath('online'))
+  for (const tab of [desk, mobile]) await shows(tab, '[role=alert]')
+  expectNothingUncaught(first, second, desk, mobile)
+})
+
 /** Noise does not compress, so it has about 3 MB. Returns its size. */
 async function chooseLargePhoto(selector: string): Promise<number> {
   const image = new ImageData(1100, 800)

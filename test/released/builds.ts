@@ -5,6 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type * as vue from '../../integrations/bindings/vue.ts'
 import type * as hosting from '../../platform/node/hosting/entry.ts'
 import { bundlesOf } from '../node/bundles.ts'
 import { eventOf, type Listening, startServe, type Watched } from '../node/cli-kit.ts'
@@ -40,6 +41,15 @@ export type HostBuild = Pick<typeof hosting, 'createHost'>
 /** `harmonydb/host`, from 0.3 on. */
 export const hostBuildOf = (release: string): Promise<HostBuild> =>
   import(pathToFileURL(join(dirname(entriesOf(release).index), 'host.js')).href)
+
+export type VueBuild = typeof vue
+
+/** `harmonydb/vue`, from 0.7 on. */
+export function vueBuildOf(release: string): Promise<VueBuild> {
+  const folder = join(dirname(entriesOf(release).index), 'bindings')
+  putFiles(folder, readFixture<Files>(release, 'bindings'))
+  return import(pathToFileURL(join(folder, 'vue.js')).href)
+}
 
 export type Host = Watched & Listening & { readonly guest: string }
 

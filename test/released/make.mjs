@@ -25,6 +25,7 @@
  *   steps.br       upserts, declared steps and the strict host of `market.ts` (`make-steps.ts`)
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
+ *   bindings.br    the same for React and Vue
  *   browser.br     the code for browsers
  *   types.br       the types of the package
  */
@@ -84,6 +85,7 @@ async function makeAll() {
     steps: async folder => writeAlbum('steps', (await import('./make-steps.ts')).makeSteps, folder),
     manual: writeManual,
     'indexeddb-tabs': writeTabs,
+    bindings: async () => writeFixture(join(target, 'bindings'), await codeIn('bindings')),
     package: writeCode,
   }
   mkdirSync(target, { recursive: true })
@@ -168,13 +170,13 @@ async function writeCode() {
     join(target, 'browser'),
     Object.fromEntries(Object.entries(filesIn(join(dist, 'browser'))).filter(isScript)),
   )
-  writeFixture(join(target, 'package'), await nodeCode())
+  writeFixture(join(target, 'package'), await codeIn('node'))
 }
 
-async function nodeCode() {
+async function codeIn(folder) {
   const files = {}
-  for (const name of readdirSync(join(dist, 'node')).filter(name => name.endsWith('.js'))) {
-    const { code } = await transform(readFileSync(join(dist, 'node', name)), { minifyWhitespace: true })
+  for (const name of readdirSync(join(dist, folder)).filter(name => name.endsWith('.js'))) {
+    const { code } = await transform(readFileSync(join(dist, folder, name)), { minifyWhitespace: true })
     files[name] = new TextEncoder().encode(code)
   }
   return files

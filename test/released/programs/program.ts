@@ -10,7 +10,7 @@ import type { Manual } from '../../examples/markdown.ts'
 import { type current, load, thisBuild } from '../../node/any-build.ts'
 import { bundle } from '../../node/cli-kit.ts'
 import { Site } from '../board-site.ts'
-import { type Entries, entriesOf } from '../builds.ts'
+import { buildOf, type Entries, entriesOf, hostBuildOf, type VueBuild, vueBuildOf } from '../builds.ts'
 import { readFixture } from '../fixture.ts'
 
 /** `harmonydb` and `harmonydb/host`. A program takes all that it calls from here. */
@@ -22,6 +22,8 @@ export interface Setting {
   readonly site: Site
   /** For programs that start the command line. */
   entries(): Promise<Entries>
+  /** `harmonydb/vue`, whose hooks also run without a page. */
+  vue(): Promise<VueBuild>
 }
 
 type Program<Result> = (setting: Setting) => Promise<Result>
@@ -33,7 +35,8 @@ async function runOn<Result>(build: string, program: Program<Result>): Promise<R
     rmSync(site.folder, { recursive: true })
   })
   const entries = async () => (build === thisBuild ? bundle() : entriesOf(build))
-  return program({ harmony: await load(build), site, entries })
+  const vue = () => (build === thisBuild ? import('../../../integrations/bindings/vue.ts') : vueBuildOf(build))
+  return program({ harmony: await packageOf(build), site, entries, vue })
 }
 
 export function testProgram(release: string, title: string, program: Program<void>): void {

@@ -245,6 +245,27 @@ it("takes a mutator's abort for a failure, and leaves its text to the refused dr
   expect(lost).toEqual([])
 })
 
+it.each(['preview', 'refusal'])('starts afresh when a %s tells that a join has replaced the document', async news => {
+  vi.useFakeTimers()
+  const error = Object.assign(new Error('replaced'), { code: 'ABSENT' })
+  const tell: Record<string, () => void> = {}
+  const draft = {
+    code: 'ABSENT',
+    isOfOtherData: true,
+    kept: Promise.resolve(),
+    committed: new Promise((_, reject) => (tell.refusal = () => reject(error))),
+    joinField: (_: object, hear: (preview: object) => void) => (tell.preview = () => hear({ error, isCutOff: true })),
+    withdraw() {},
+  }
+  const { field, value, type } = mounted(() => draft as never)
+  type('Teas')
+  value.value = "The room's text"
+  await pass()
+  tell[news]!()
+  await pass()
+  expect([field.input.value, field.error]).toEqual(["The room's text", undefined])
+})
+
 it('takes no failure from a database that closes with a kept draft', async () => {
   const notes = collection({ schema: z.object({ id: z.string(), text: z.string() }), key: 'id' })
   const { db } = await (await offlineDevice({ notes }, {}))()

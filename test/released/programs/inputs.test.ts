@@ -1,0 +1,164 @@
+/** `useField` without `merge`: offline, behind a slow host, and over a join. */
+import { randomBytes } from 'node:crypto'
+import { setTimeout } from 'node:timers/promises'
+import { expect, onTestFinished } from 'vitest'
+import { effectScope } from 'vue'
+import { z } from 'zod'
+import type { Database, Draft } from '../../../src/api/types.ts'
+import { until } from '../board-content.ts'
+import { untilWitnessIs } from '../board-site.ts'
+import { type Package, type Setting, testCorrection, testProgram } from './program.ts'
+
+const schema = z.object({ id: z.string(), name: z.string() })
+const itemsOf = ({ collection }: Package) => ({
+  items: collection({ schema, key: 'id', indexes: { byName: { on: ['name'], unique: true } } }),
+})
+type App = Database<ReturnType<typeof itemsOf>>
+
+const optionsOf = (harmony: Package) => ({ collections: itemsOf(harmony), mutators: {}, offline: true, onEvent() {} })
+
+/** Longer than the second for which an input keeps a confirmed text, or a key waits. */
+const pause = () => setTimeout(1200)
+
+/** A user of a host whose rule allows names of up to twelve letters. */
+async function hosted({ harmony, site }: Setting, access: 'member' | 'guest') {
+  const listener = await site.listen()
+  const rules = {
+    version: 1,
+    collections: itemsOf(harmony),
+    authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
+    access: () => access,
+    members: { write: 'deny' },
+    ...(access === 'guest' && { read: () => ({ items: true }) }),
+    write: {
+      items: {
+        collection: 'items',
+        allow: (_who: unknown, { after }: { after: { name: string } }) => after.name.length <= 12,
+      },
+    },
+  }
+  const host = await site.host(harmony, 'host', { rules } as never, listener)
+  await host.rooms.create('home')
+  const line = await site.line(listener, 0)
+  const db = await site.user<App>(harmony, 'ada', { url: `http://${line.address}/db` }, optionsOf(harmony))
+  await db.collections.items.put({ id: 'a', name: 'Tea' })
+  await db.collections.items.put({ id: 'b', name: 'Milk' })
+  return {
+    db,
+    line,
+    async goOffline() {
+      await host.close()
+      await until('the device is offline', () => db.cluster.status().health === 'no-quorum')
+    },
+  }
+}
+
+interface Input {
+  /** By default, it comes from a live query. */
+  readonly value?: string
+  clean?(text: string): string
+}
+
+async function inputOf({ vue }: Setting, db: App, { value, clean = text => text }: Input = {}) {
+  const { useField, useLive } = await vue()
+  const scope = effectScope()
+  onTestFinished(() => scope.stop())
+  const drafts: Draft[] = []
+  const save = (text: string): Draft => {
+    drafts.push(db.draft.items.update('a', { name: clean(text) }))
+    return drafts.at(-1)!
+  }
+  const item = scope.run(() => useLive(db.collections.items.liveOne('a')))!
+  const field = scope.run(() => useField(['a'], () => value ?? item.value?.name, save))!
+  await until('the name is loaded', () => item.value !== undefined && field.input.value !== '')
+  return {
+    field,
+    item,
+    drafts,
+    async type(text: string) {
+      for (let end = 1; end <= text.length; end++) {
+        field.set(text.slice(0, end))
+        await drafts.at(-1)!.kept
+      }
+    },
+  }
+}
+
+testProgram('0.7', 'offline, a user types through a name that is taken', async setting => {
+  const { db, goOffline } = await hosted(setting, 'member')
+  const { field, item, type } = await inputOf(setting, db)
+  await goOffline()
+  await type('Milk tea')
+  await until('the name is shown', () => item.value?.name === 'Milk tea')
+  expect([field.input.value, field.error]).toEqual(['Milk tea', undefined])
+})
+
+testCorrection(
+  '0.7',
+  'offline, an input that the user has left shows a later edit',
+  {
+    page: 'docs/guides/text-fields.md',
+    promise: 'The input shows the edits of other users and tabs',
+    wrong: 'Oat, rye',
+    right: 'Barley',
+  },
+  async setting => {
+    const { db, goOffline } = await hosted(setting, 'member')
+    const { field, item, type } = await inputOf(setting, db, { clean: text => text.replaceAll(',', '') })
+    await goOffline()
+    await type('Oat, rye')
+    await db.draft.items.update('a', { name: 'Barley' }).kept
+    await until('the edit is shown', () => item.value?.name === 'Barley')
+    await db.live(['all previews'], () => null).ready
+    await pause()
+    return field.input.value
+  },
+)
+
+testProgram('0.7', 'offline, an input keeps its text over a value that lacks drafts', async setting => {
+  const { db, goOffline } = await hosted(setting, 'member')
+  const { field, drafts, type } = await inputOf(setting, db, { value: 'Tea' })
+  await goOffline()
+  await type('Rye')
+  await expect(drafts[0]!.committed).rejects.toThrow()
+  await pause()
+  expect([field.input.value, field.error, drafts[0]!.code]).toEqual(['Rye', undefined, 'ABORTED'])
+})
+
+for (const text of ['abcdefghijkl', 'abcdefghijklmnop'])
+  testProgram('0.7', `a guest types ${text.length} letters on a stalled line, and 12 are stored`, async setting => {
+    const { db, line } = await hosted(setting, 'guest')
+    const { drafts, type } = await inputOf(setting, db)
+    line.hold()
+    await type(text)
+    await pause()
+    line.release()
+    const outcomes = await Promise.allSettled(drafts.map(({ committed }) => committed))
+    expect(outcomes.map(({ status }) => status)).toEqual([...text].map((_, at) => (at < 12 ? 'fulfilled' : 'rejected')))
+    expect((await db.collections.items.get('a'))?.name).toBe('abcdefghijkl')
+  })
+
+testProgram('0.7', 'an app recovers the text of a document that a join has replaced', async setting => {
+  const { harmony, site } = setting
+  const line = await site.line(await site.witness(harmony, 'witness', 0), 0)
+  const laptop = await site.peer<App>(harmony, 'laptop', optionsOf(harmony))
+  await laptop.collections.items.put({ id: 'a', name: 'Coffee' })
+  for (let at = 0; at < 10; at++) await laptop.put(['photo', at], new Uint8Array(randomBytes(100_000)))
+  const link = await laptop.cluster.share({ via: `ws://${line.address}/signal`, witness: true })
+  await untilWitnessIs(laptop, 'ok')
+  await laptop.close()
+
+  const db = await site.peer<App>(harmony, 'phone', optionsOf(harmony))
+  await db.collections.items.put({ id: 'a', name: 'Tea' })
+  const { field, drafts, type } = await inputOf(setting, db)
+  line.holdAfter(300_000)
+  const joining = db.cluster.join(link, { onConflict: 'merge' })
+  await until('the download has begun', line.isHolding)
+  await type('Rye')
+  line.release()
+  await joining
+  await expect(drafts.at(-1)!.committed).rejects.toThrow()
+  field.reset()
+  await until("the input shows the room's name", () => field.input.value === 'Coffee')
+  expect(db.drafts.current!.at(-1)).toMatchObject({ code: 'ABSENT', args: { change: { name: 'Rye' } } })
+})
