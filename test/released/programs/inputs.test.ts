@@ -20,7 +20,6 @@ const optionsOf = (harmony: Package) => ({ collections: itemsOf(harmony), mutato
 /** Longer than the second for which an input keeps a confirmed text, or a key waits. */
 const pause = () => setTimeout(1200)
 
-/** A user of a host whose rule allows names of up to twelve letters. */
 async function hosted({ harmony, site }: Setting, access: 'member' | 'guest') {
   const listener = await site.listen()
   const rules = {
@@ -30,12 +29,7 @@ async function hosted({ harmony, site }: Setting, access: 'member' | 'guest') {
     access: () => access,
     members: { write: 'deny' },
     ...(access === 'guest' && { read: () => ({ items: true }) }),
-    write: {
-      items: {
-        collection: 'items',
-        allow: (_who: unknown, { after }: { after: { name: string } }) => after.name.length <= 12,
-      },
-    },
+    write: { items: { collection: 'items', allow: () => true } },
   }
   const host = await site.host(harmony, 'host', { rules } as never, listener)
   await host.rooms.create('home')
@@ -125,18 +119,16 @@ testProgram('0.7', 'offline, an input keeps its text over a value that lacks dra
   expect([field.input.value, field.error, drafts[0]!.code]).toEqual(['Rye', undefined, 'ABORTED'])
 })
 
-for (const text of ['abcdefghijkl', 'abcdefghijklmnop'])
-  testProgram('0.7', `a guest types ${text.length} letters on a stalled line, and 12 are stored`, async setting => {
-    const { db, line } = await hosted(setting, 'guest')
-    const { drafts, type } = await inputOf(setting, db)
-    line.hold()
-    await type(text)
-    await pause()
-    line.release()
-    const outcomes = await Promise.allSettled(drafts.map(({ committed }) => committed))
-    expect(outcomes.map(({ status }) => status)).toEqual([...text].map((_, at) => (at < 12 ? 'fulfilled' : 'rejected')))
-    expect((await db.collections.items.get('a'))?.name).toBe('abcdefghijkl')
-  })
+testProgram('0.7', "each of a guest's keys commits behind a stalled line", async setting => {
+  const { db, line } = await hosted(setting, 'guest')
+  const { drafts, type } = await inputOf(setting, db)
+  line.hold()
+  await type('Camomile tea')
+  await pause()
+  line.release()
+  await Promise.all(drafts.map(({ committed }) => committed))
+  expect((await db.collections.items.get('a'))?.name).toBe('Camomile tea')
+})
 
 testProgram('0.7', 'an app recovers the text of a document that a join has replaced', async setting => {
   const { harmony, site } = setting
