@@ -63,9 +63,19 @@ export class TypedDrafts {
 
   /** Call it when previews may have other outcomes, before live results get those. */
   onPreviews(): void {
-    const changed = [...this.calls].filter(call => call.keystroke!.told !== undefined && this.hasNews(call))
-    for (const call of changed) if (call.previewError !== undefined) this.tell(call)
-    if (changed.length > 0) void this.tellOnceShown(changed)
+    const changed = [...this.calls].filter(call => this.hasNews(call))
+    for (const call of changed) if (call.previewError !== undefined) this.tellFailure(call)
+    // The others wait for live results already.
+    const told = changed.filter(({ keystroke }) => keystroke!.told !== undefined)
+    if (told.length > 0) void this.tellOnceShown(told)
+  }
+
+  /** Does not wait for `ready`, which a guest may reach only in a pause between keys. */
+  private tellFailure(call: Call): void {
+    call.kept.then(
+      () => call.previewError && this.tell(call),
+      () => {},
+    )
   }
 
   private async tellOnceShown(calls: readonly Call[]): Promise<void> {

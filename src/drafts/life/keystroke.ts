@@ -12,7 +12,7 @@ export interface FieldRun {
 export interface Keystroke {
   readonly run: FieldRun
   readonly onPreview: (preview: FieldPreview) => void
-  /** What the field has heard last. Undefined until the draft is kept, and live results have it. */
+  /** What the field has heard last. Undefined until the draft is kept and previewed. */
   told: FieldPreview | undefined
   /** `by itself`: a leap over this draft has failed, so the host has to judge it (D46). */
   sending: 'may leap' | 'by itself'

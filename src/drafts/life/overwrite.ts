@@ -13,7 +13,7 @@ const isScalar = (value: unknown): boolean =>
 const placesOf = (change: object): (string | undefined)[] =>
   Object.entries(change).flatMap(([name, value]) => {
     const step = JSON.stringify(name)
-    if (isOperator(value) && value.kind === 'editText') return `${step} edited`
+    if (isOperator(value) && value.kind === 'editText') return step
     if (!isOperator(value) || value.kind !== 'patch') return isScalar(value) ? step : undefined
     const inner = placesOf(value.operand as object)
     // An empty patch may create its object.
@@ -44,5 +44,5 @@ export function overwrites(next: Call, former: Call): boolean {
   if (next.target.write !== former.target?.write || next.target.name !== former.target.name) return false
   const places = placesSetBy(next)
   if (places === undefined || places !== placesSetBy(former)) return false
-  return next.currentTexts.every(({ after }) => after === former.id)
+  return next.texts.length === former.texts.length && next.currentTexts.every(({ after }) => after === former.id)
 }

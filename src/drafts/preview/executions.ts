@@ -178,7 +178,7 @@ export class Executions {
     return (lastRead.get(key) ?? -1) >= this.from || (lastScan >= this.from && ranges.has(key))
   }
 
-  /** The execution of a draft, if it has written or would be refused. */
+  /** The execution of a draft, if it has written, would be refused, or edits a text. */
   outcomeOf(id: string): Execution | undefined {
     return this.lastOf(this.log.byDraft.get(id))
   }

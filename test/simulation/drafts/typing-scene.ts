@@ -26,7 +26,7 @@ const schema = z
   })
   // Only a preview or the host can tell, because it takes the stored document.
   .refine(({ text, banned }) => !text.endsWith(banned))
-const collections = { notes: collection({ key: 'id', schema, indexes: { byText: { on: ['text'], unique: true } } }) }
+const collections = { notes: collection({ key: 'id', schema }) }
 type App = Database<typeof collections>
 export type Scene = Awaited<ReturnType<typeof sceneOf>>
 

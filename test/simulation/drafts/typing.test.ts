@@ -1,6 +1,7 @@
 /** The drafts of a field are folded when it is behind, and continue each other (D42 to D47). */
 import { describe, expect, test } from 'vitest'
 import type { Draft } from '../../../src/api/types.ts'
+import type { FieldDraft } from '../../../src/drafts/life/field-draft.ts'
 import { editText, patch } from '../../../src/index.ts'
 import { play, prefixesOf } from './typing-scene.ts'
 
@@ -150,13 +151,25 @@ test('D44 folded edits are refused with their heir', () =>
     text => text !== long,
   ))
 
-test('D47 a field hears that its text is taken while live results still have it', () =>
-  play(async ({ open, notes }) => {
+test("D47 a field hears of a failure before a partner's write takes its text off the screen", () =>
+  play(async ({ open, notes, sleep }) => {
     const tab = await open()
-    const typing = tab.type(['Rye'])
-    await notes.put({ id: 2, text: 'Rye' })
-    expect(await outcomesOf(await typing)).toEqual(['EXISTS'])
-    expect(tab.previews.find(({ error }) => error)).toMatchObject({ error: { code: 'EXISTS' }, shown: 'Rye' })
+    tab.outbox.exclusively = () => new Promise(() => {})
+    await sleep()
+    await tab.type(['Rye'], { keyMs: 500 })
+    await notes.update(1, { banned: 'e' })
+    await sleep()
+    expect(tab.previews).toMatchObject([{ error: undefined }, { error: { code: 'VALIDATION' }, shown: 'Rye' }])
+    expect(tab.shown.at(-1)).toBe('')
+  }))
+
+test('D47 it hears of a refusal with EXISTS, for which committed waits for live results', () =>
+  play(async ({ open }) => {
+    const draft = (await open()).db.draft.notes.insert({ id: 1, text: 'Rye' }) as Draft & FieldDraft
+    const heard: unknown[] = []
+    draft.joinField({}, preview => heard.push(preview))
+    expect(await outcomesOf([draft])).toEqual(['EXISTS'])
+    expect(heard.at(-1)).toMatchObject({ error: { code: 'EXISTS' }, isCutOff: true })
   }))
 
 describe('D42 an edit inherits the start of a predecessor', () => {
