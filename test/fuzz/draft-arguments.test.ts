@@ -4,10 +4,11 @@ import { expect, test } from 'vitest'
 import { isHarmonyError } from '../../src/base/errors.ts'
 import { draftedEdit } from '../../src/collections/drafted/edit.ts'
 import { isRecord, type Path, withValueAt } from '../../src/collections/format/values.ts'
+import { editText, patch } from '../../src/collections/operators.ts'
 import { definitionsOf } from '../../src/collections/schema/definitions.ts'
 import { decodeDraft, passedArgument } from '../../src/database/draft-format/decode.ts'
 import { encodeDraft, withDependencies } from '../../src/database/draft-format/encode.ts'
-import { formatTags } from '../../src/database/draft-format/types.ts'
+import { formatTags, noNotes, textsOf } from '../../src/database/draft-format/types.ts'
 import { decodeArgument, encodeArgument } from '../../src/drafts/format/arguments.ts'
 import { parseBuiltIn } from '../../src/drafts/format/built-in.ts'
 import { goldenArguments } from '../golden/drafts/arguments.ts'
@@ -32,7 +33,20 @@ function pathsIn(value: unknown): Path[] {
   return [[], ...parts.flatMap(([name, part]) => pathsIn(part).map(path => [name, ...path]))]
 }
 
-const texts = fc.constantFrom('', '[', '[]', '[1]', '__proto__', 'id', 'kind', 'title', 'place', 'patch', 'increment')
+const texts = fc.constantFrom(
+  '',
+  '[',
+  '[]',
+  '[1]',
+  '__proto__',
+  'id',
+  'kind',
+  'title',
+  'place',
+  'patch',
+  'increment',
+  'editText',
+)
 const junk = fc.anything({
   key: texts,
   values: [texts, fc.constantFrom(undefined, null, true, 0, 1, 2, -1, 0.5, 1n, ...Object.values(formatTags))],
@@ -44,7 +58,28 @@ const junk = fc.anything({
 
 const everyField = samples.flatMap(({ bytes }) => pathsIn(decodeArgument(bytes)).filter(({ length }) => length <= 2))
 
-const damaged = fc.constantFrom(...samples).chain(({ title, write, bytes }) => {
+const textDraft = (change: Record<string, unknown>) => ({ version: 1, id: 'a', change, notes: noNotes })
+const edits = textDraft({ title: editText('A tent', 'A red tent'), place: patch({ city: editText('Rom', 'Rome') }) })
+const textSamples = [
+  encodeDraft({ ...edits, kind: 'update' }),
+  encodeDraft({ ...edits, kind: 'upsert', orInsert: {} }),
+].map(argument => ({ title: 'editText', write: 'update' as const, bytes: encodeArgument(argument) }))
+
+test('a splice gives its `from` back, also with halves of surrogate pairs', () => {
+  const text = fc.string({ unit: fc.constantFrom('a', 'b', '\ud83d', '\ude42', '\ude43') })
+  const property = fc.property(text, text, (from, to) => {
+    const bytes = encodeArgument(encodeDraft({ ...textDraft({ title: editText(from, to) }), kind: 'update' }))
+    expect(textsOf(decodeDraft('update', decodeArgument(bytes)))).toEqual([{ place: ['title'], from, to }])
+  })
+  fc.assert(property, { numRuns: 1000 })
+})
+
+const sample = fc.oneof(
+  { arbitrary: fc.constantFrom(...samples), weight: 3 },
+  { arbitrary: fc.constantFrom(...textSamples), weight: 1 },
+)
+
+const damaged = sample.chain(({ title, write, bytes }) => {
   const path = fc.oneof(fc.constantFrom(...pathsIn(decodeArgument(bytes))), fc.constantFrom(...everyField))
   return fc.array(fc.tuple(path, junk), { minLength: 1, maxLength: 3 }).map(damages => ({
     write,

@@ -1,10 +1,12 @@
 /** Operators over every way in. `unit/collections/operators` has the details. */
 import { expect } from 'vitest'
-import { arrayRemove, arrayUnion, increment, patch } from '../../../src/collections/operators.ts'
-import { lineOf, mine, taskOf } from './app.ts'
+import { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/collections/operators.ts'
+import { lineOf, mine, owner, type Task, taskOf } from './app.ts'
 import { eventually, type Way } from './ways.ts'
 
 const like = (tag: string) => ({ rank: increment(1), tags: arrayUnion(tag), votes: patch({ [tag]: increment(1) }) })
+const append = (line: string) => ({ title: editText('old', `old\n${line}`) })
+const linesOf = (task: Task | undefined): string[] => task?.title.split('\n').sort() ?? []
 
 export const operatorRules = [
   {
@@ -25,6 +27,40 @@ export const operatorRules = [
       expect([task?.rank, task?.tags?.sort(), task?.votes]).toEqual([4, ['a', 'b', 'c'], { a: 2, b: 1, c: 1 }])
       await expect(tasks.update('b', like('a'))).rejects.toMatchObject({ code: 'ABSENT' })
       await expect(db.put(['k', 1], like('a'))).rejects.toMatchObject({ code: 'VALIDATION' })
+    },
+  },
+  {
+    title: 'WAY2 concurrent edits of a text are merged, each once',
+    async run({ db, elsewhere }: Way) {
+      const { tasks } = db.collections
+      await tasks.insert(taskOf('a', 0, 'old'))
+      await Promise.all([
+        ...['a', 'b', 'c'].map(line => tasks.update('a', append(line))),
+        elsewhere.collections.tasks.update('a', append('d')),
+        db.transaction(tx => tx.collections.tasks.update('a', append('e'))),
+      ])
+      await tasks.upsert('a', { owner, rank: 0, ...append('f') })
+      await tasks.updateMany(mine, append('g'))
+      expect(linesOf(await tasks.get('a'))).toEqual([...'abcdefg', 'old'])
+    },
+  },
+  {
+    title: 'WAY7 the text edit of a draft is merged once, on the screen and in its commit',
+    needs: 'drafts' as const,
+    async run(way: Way) {
+      const { db, elsewhere } = way
+      await db.collections.tasks.insert(taskOf('a', 0, 'old'))
+      const list = db.collections.tasks.live(mine)
+      const shown: string[][] = []
+      const stop = list.subscribe(rows => shown.push(linesOf(rows?.[0])))
+      await list.ready
+      await elsewhere.collections.tasks.update('a', append('a'))
+      db.draft.tasks.update('a', append('b'))
+      await db.draft.tasks.upsert('a', { owner, rank: 0, ...append('c') }).committed
+      expect(await db.collections.tasks.get('a')).toMatchObject({ title: 'old\na\nb\nc' })
+      await eventually(way, () => expect(shown.at(-1)).toEqual([...'abc', 'old']))
+      expect(shown).toEqual(shown.map(lines => [...new Set(lines)]))
+      stop()
     },
   },
   {

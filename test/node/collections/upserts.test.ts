@@ -1,9 +1,9 @@
-/** The upserts of members and guests on a host, also beside the real code of releases. */
+/** Upserts and text edits of members and guests on a host, also beside the code of releases. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Database, Transaction } from '../../../src/api/types.ts'
 import { collection } from '../../../src/collections/define.ts'
-import { increment } from '../../../src/collections/operators.ts'
+import { editText, increment } from '../../../src/collections/operators.ts'
 import type { Change, Rules } from '../../../src/sync/rules/rules.ts'
 import { Site } from '../../released/board-site.ts'
 import { startProxy, type TcpProxy } from '../../support/tcp-proxy.ts'
@@ -144,6 +144,35 @@ describe.each(['member', 'guest'])('a %s', role => {
       { ...fresh, theme: 'dark', home: 'Bern', visits: 1 },
       { ...fresh, id: 'new', home: 'Rome' },
     ])
+  })
+
+  test('D28 has its text edits wait beside a host and a page of 0.7, which sends them to a newer host', async () => {
+    const released = await load('0.7')
+    const { user, use, stored, upgrade } = await start(released)
+    await use(db => db.collections.settings.insert({ id: 'a', home: 'Bern\nOslo' }))
+    const add = (city: string) => ({ home: editText('Bern', `Bern\n${city}`) })
+    const author = await user(role)
+    // K32: that host declines, and the page merges.
+    await author.collections.settings.update('a', add('Rome'))
+    await author.collections.settings.updateMany({ index: 'byTeam', eq: ['red'] }, add('Riga'))
+    judged = []
+    author.draft.settings.update('a', add('Graz'))
+    await author.draft.settings.upsert('a', add('Linz')).kept
+    const untilSentBack = async (db: App) => {
+      const states = new Set<string>()
+      db.drafts.subscribe(all => states.add(`${all?.[0]?.state}${states.has('sending') ? ' again' : ''}`))
+      await expect.poll(() => states.has('kept again'), patient).toBe(true)
+    }
+    await untilSentBack(author)
+    await author.close()
+
+    const sender = await user(role, released)
+    sender.collections.settings.liveOne('a').subscribe(() => {})
+    await untilSentBack(sender)
+    expect([(await stored())?.home, judged]).toEqual(['Bern\nOslo\nRome\nRiga', []])
+    await upgrade()
+    await Promise.all(sender.drafts.current!.map(draft => draft.committed))
+    expect((await stored())?.home).toBe('Bern\nOslo\nRome\nRiga\nGraz\nLinz')
   })
 })
 

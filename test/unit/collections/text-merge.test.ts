@@ -1,0 +1,82 @@
+/** The merge behind `editText`: its table in the reference, its four laws, and its budget. */
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { mergeText } from '../../../src/base/text-merge.ts'
+
+it.each([
+  ['other lines', 'a\nb\nc', 'A\nb\nc', 'a\nb\nC', 'A\nb\nC'],
+  ['new lines at one place', 'a', 'a\nmine', 'a\ntheirs', 'a\ntheirs\nmine'],
+  ['distant words', 'we meet at noon today', 'they meet at noon today', 'we meet at noon', 'they meet at noon'],
+  ['one word', '100 euros', '105 euros', '200 euros', '200 euros\n105 euros'],
+  ['a repeated phrase', 'x a b c d e', 'x a b C d e', 'a b c d e a b c d e', 'a b c d e a b c d e\nx a b C d e'],
+  ['one line alike', 'a\nb', 'A\nb', 'A\nb', 'A\nb'],
+  ['a line that they have deleted', 'a\nb\nc', 'a\nb!\nc', 'a\nc', 'a\nb!\nc'],
+  ['a line that I have deleted', 'a\nb\nc', 'a\nc', 'a\nb!\nc', 'a\nb!\nc'],
+  ['an empty text', '', 'mine', 'theirs', 'theirs\nmine'],
+  ['a text whose \\r a textarea has dropped', 'a\r\nb', 'A\nb', 'a\r\nB', 'A\nB'],
+])('changes of %s', (_, from, to, stored, result) => expect(mergeText(from, to, stored)).toBe(result))
+
+const blank = fc.constantFrom(' ', ' ', ' ', ' ', ' ', '  ', '\t', '\n', '\n\n')
+const edits = fc.array(fc.tuple(fc.nat(), fc.nat(3), fc.array(blank, { maxLength: 3 })), { maxLength: 4 })
+const wordsOf = (text: string): string[] => text.match(/\S+/g) ?? []
+
+/** `from`, `to` and the stored text. Some words begin or end with others. */
+const textsOf = (vocabulary: number) =>
+  fc.tuple(fc.array(blank, { maxLength: 30, size: 'max' }), edits, edits, fc.boolean()).map(([blanks, ...rest]) => {
+    const [mine, theirs, isTrimmed] = rest
+    let count = 0
+    const word = (after: string) => `${count++ % vocabulary}${count % 7 === 0 ? '🙂' : ''}${after}`
+    const base = blanks.map(word)
+    const texts = [[], mine, theirs].map(own => {
+      const words = [...base]
+      for (const [at, removed, added] of own) words.splice(at % (words.length + 1), removed, ...added.map(word))
+      return isTrimmed ? words.join('').trim() : words.join('')
+    })
+    return texts as [string, string, string]
+  })
+
+function expectKeptWords(from: string, to: string, stored: string): void {
+  const [old, mine, theirs, result] = [from, to, stored, mergeText(from, to, stored)].map(one => new Set(wordsOf(one)))
+  const owed = [...mine!, ...theirs!].filter(word => !old!.has(word) || (mine!.has(word) && theirs!.has(word)))
+  expect(owed.filter(word => !result!.has(word))).toEqual([])
+}
+
+describe('the laws', () => {
+  const unique = textsOf(Number.POSITIVE_INFINITY)
+  const any = fc.oneof(unique, textsOf(3))
+  const holds = (texts: typeof any, law: (from: string, to: string, stored: string) => void) =>
+    fc.assert(
+      fc.property(texts, three => void law(...three)),
+      { seed: 1, numRuns: 1000 },
+    )
+
+  it('for one typist, it gives what plain values would', () =>
+    holds(any, (from, to, next) => expect(mergeText(to, next, mergeText(from, to, from))).toBe(next)))
+
+  it('each new word stays, and each word that both have kept', () => holds(unique, expectKeptWords))
+
+  it('no word is made up or cut', () =>
+    holds(any, (from, to, stored) => {
+      const written = new Set(wordsOf(`${to} ${stored}`))
+      expect(wordsOf(mergeText(from, to, stored)).filter(word => !written.has(word))).toEqual([])
+    }))
+
+  it('the result depends on the three texts alone', () =>
+    holds(any, (from, to, stored) => {
+      const first = mergeText(from, to, stored)
+      mergeText(stored, from, to)
+      expect(mergeText(from, to, stored, () => {})).toBe(first)
+    }))
+})
+
+it('all paragraphs share one budget, and keep their words when it is spent', () => {
+  const paragraph = (side: string, n: number) => Array.from({ length: 150 }, (_, i) => `${side}${n}.${i}`).join(' ')
+  const text = (side: string) => Array.from({ length: 40 }, (_, n) => `${paragraph(side, n)}\n${n}`).join('\n')
+  let spent = 0
+  mergeText(text('a'), text('b'), text('c'), comparisons => {
+    spent += comparisons
+  })
+  expect(spent).toBeGreaterThan(150_000)
+  expect(spent).toBeLessThan(160_000)
+  expectKeptWords(text('a'), text('b'), text('c'))
+})
