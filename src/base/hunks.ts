@@ -13,12 +13,12 @@ export class DiffBudget {
   spent = 0
 
   get left(): number {
-    return Math.max(0, 150_000 - this.spent)
+    return Math.max(0, 40_000 - this.spent)
   }
 
   /** Returns whether the budget has sufficed. */
   spend(comparisons: number): boolean {
-    if (this.left > 0) this.spent += comparisons
+    this.spent += Math.min(comparisons, this.left)
     return this.left > 0
   }
 }
@@ -26,8 +26,8 @@ export class DiffBudget {
 /** Reading so many characters takes about as long as one comparison in a diff. */
 export const charactersPerComparison = 32
 
-/** A diff that gives up here leaves half of the budget to the other side of a merge. */
-const editsMax = 380
+/** Pays for what the caller does with a hunk. */
+const comparisonsPerHunk = 8
 
 /**
  * The common end is matched before the common start. Lists that differ too much give one
@@ -40,20 +40,44 @@ export function hunksOf(base: readonly string[], side: readonly string[], budget
   while (head + tail < shared && base[head] === side[head]) head++
   const whole = { start: head, end: base.length - tail, items: side.slice(head, side.length - tail) }
   if (head + tail === shared) return base.length === side.length ? [] : [whole]
-  const parts = diffArrays(base.slice(head, whole.end).reverse(), [...whole.items].reverse(), {
-    maxEditLength: Math.min(editsMax, Math.floor(Math.sqrt(2 * budget.left))),
-    comparator: (a, b) => budget.spend(a.length === b.length ? 1 + (a.length >> 8) : 1) && a === b,
-  })
+  if (budget.left === 0) return [whole]
+  // Most changed items are on one side only. Without them, the diff has little to search.
+  const old = sharedPositions(base, head, whole.end, whole.items)
+  const now = sharedPositions(
+    side,
+    head,
+    side.length - tail,
+    old.map(at => base[at]!),
+  )
+  const parts = diffArrays(
+    old.map(at => base[at]!),
+    now.map(at => side[at]!),
+    {
+      // A diff that gives up here leaves about half of the budget.
+      maxEditLength: Math.floor(Math.sqrt(budget.left)),
+      comparator: (a, b) => budget.spend(a.length === b.length ? 1 + (a.length >> 8) : 1) && a === b,
+    },
+  )
   if (parts === undefined || budget.left === 0) return [whole]
   const hunks: Hunk[] = []
-  let at = head
-  for (const { added, removed, value } of parts.reverse()) {
-    const end = added ? at : at + value.length
-    if (added || removed) {
-      const { start, items }: Hunk = hunks.at(-1)?.end === at ? hunks.pop()! : { start: at, end, items: [] }
-      hunks.push({ start, end, items: added ? items.concat(value.reverse()) : items })
-    }
-    at = end
+  let [start, first] = [head, head]
+  const onMatch = (end: number, last: number): void => {
+    if (start < end || first < last) hunks.push({ start, end, items: side.slice(first, last) })
+    start = end + 1
+    first = last + 1
   }
-  return hunks
+  for (const { added, removed, count } of parts.reverse()) {
+    if (added) now.length -= count
+    else if (removed) old.length -= count
+    else for (let n = 0; n < count; n++) onMatch(old.pop()!, now.pop()!)
+  }
+  onMatch(whole.end, side.length - tail)
+  return budget.spend(hunks.length * comparisonsPerHunk) ? hunks : [whole]
+}
+
+/** The positions in this range whose items are among `others`, last first. */
+function sharedPositions(items: readonly string[], start: number, end: number, others: readonly string[]): number[] {
+  const [known, positions] = [new Set(others), [] as number[]]
+  for (let at = end - 1; at >= start; at--) if (known.has(items[at]!)) positions.push(at)
+  return positions
 }

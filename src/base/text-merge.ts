@@ -24,14 +24,58 @@ const regionLengthMax = 32_768
 /** On a longer pattern, `indexOf` can take quadratic time. */
 const probeLengthMax = 32
 
-/** @param onWork Gets the cost in comparisons, that of reading in advance. It may throw. */
-export function mergeText(from: string, to: string, stored: string, onWork?: (comparisons: number) => void): string {
+/** A longer text is split into lines only where both sides may have changed it. */
+const splitLengthMax = 8192
+
+/** The cost of several merges together. It can stop a merge, and never changes a result. */
+export interface MergeMeter {
+  comparisons: number
+  /**
+   * May throw. It is called when a merge has added the size of its texts, before it compares them.
+   */
+  check(): void
+}
+
+export function mergeText(from: string, to: string, stored: string, meter?: MergeMeter): string {
   if (stored === from) return to
   if (to === from) return stored
-  for (const text of onWork ? [from, to, stored] : []) {
-    onWork?.(text.length / charactersPerComparison)
-    for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) onWork?.(1)
-  }
+  const lineBreak = to.includes('\r\n') ? '\r\n' : '\n'
+  if (from.length <= splitLengthMax) return mergeLines(from, to, stored, meter).join(lineBreak)
+  const [mine, theirs] = [unchangedLines(from, to), unchangedLines(from, stored)]
+  const [upper, lower] = mine.head < theirs.head ? [mine, theirs] : [theirs, mine]
+  if (upper.tail + lower.head > from.length)
+    return upper.text.slice(0, -upper.tail) + lower.text.slice(from.length - upper.tail)
+  const tail = Math.min(mine.tail, theirs.tail)
+  const middle = (text: string): string => text.slice(upper.head, text.length - tail)
+  const lines = mergeLines(middle(from), middle(to), middle(stored), meter)
+  return from.slice(0, upper.head) + lines.join(lineBreak) + from.slice(from.length - tail)
+}
+
+/** The lengths of the common start up to a line break, and of the common end from one. */
+function unchangedLines(from: string, text: string) {
+  const shared = Math.min(from.length, text.length)
+  let [head, tail] = [0, 0]
+  const last = (one: string, length: number) => one.slice(one.length - tail - length, one.length - tail)
+  // Comparing slices is much faster than comparing characters.
+  for (const step of [4096, 64, 1]) while (tail + step <= shared && last(from, step) === last(text, step)) tail += step
+  for (const step of [4096, 64, 1])
+    while (head + tail + step <= shared && from.slice(head, head + step) === text.slice(head, head + step)) head += step
+  const next = from.slice(from.length - tail).search(/\r?\n/)
+  return { text, head: from.slice(0, head).lastIndexOf('\n') + 1, tail: next < 0 ? 0 : tail - next }
+}
+
+function addSize(meter: MergeMeter, text: string): void {
+  meter.comparisons += text.length / charactersPerComparison
+  let at = -1
+  do {
+    meter.comparisons++
+    meter.check()
+    at = text.indexOf('\n', at + 1)
+  } while (at >= 0)
+}
+
+function mergeLines(from: string, to: string, stored: string, meter: MergeMeter | undefined): Lines {
+  if (meter) for (const text of [from, to, stored]) addSize(meter, text)
   const [base, budget] = [linesOf(from), new DiffBudget()]
   const regions = regionsOf(hunksOf(base, linesOf(stored), budget), hunksOf(base, linesOf(to), budget))
   const merged = regions.map(({ start, end, hunks }): Hunk => {
@@ -43,8 +87,8 @@ export function mergeText(from: string, to: string, stored: string, onWork?: (co
     const items = mergeWords([base.slice(start, end), side(true), side(false)], budget) ?? bothVersions(hunks)
     return { start, end, items }
   })
-  onWork?.(budget.spent)
-  return withHunks(base, merged, 0, base.length).join(to.includes('\r\n') ? '\r\n' : '\n')
+  if (meter) meter.comparisons += budget.spent
+  return withHunks(base, merged, 0, base.length)
 }
 
 /** A textarea drops each `\r`, which must not count as a change of every line. */
@@ -89,7 +133,7 @@ function mergeWords(versions: readonly [base: Lines, mine: Lines, theirs: Lines]
   const [base, mine, theirs] = versions.map(lines => `\n${lines.join('\n')}\n`) as [string, string, string]
   if (Math.max(base.length, mine.length, theirs.length) > regionLengthMax) return undefined
   const [tokens, myTokens] = [tokensOf(base), tokensOf(mine)]
-  budget.spend(tokens.length + myTokens.length)
+  budget.spend((tokens.length + myTokens.length) / 2)
   let [text, copied] = ['', 0]
   for (const { start, end, items } of hunksOf(tokens, myTokens, budget)) {
     const [before, old] = [contextAt(tokens, start - 1, -1), tokens.slice(start, end).join('')]

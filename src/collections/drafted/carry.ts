@@ -15,6 +15,7 @@ import { textOf } from '../migrations/steps.ts'
 import { changedDocument } from '../revision/changed-document.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { applied } from '../schema/operators.ts'
+import { withMergedTexts } from '../schema/text-edits.ts'
 import { type Coroutine, probed } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import type { AuthorsChange } from './authors-change.ts'
@@ -114,11 +115,17 @@ function* derived(
   if (named.length === 0) return before
   const lacking = inputs.find(name => !named.includes(name) || isOperator(change[name]))
   if (lacking !== undefined) yield* assertFollows(definition, step, later, current, lacking)
-  const outputs = outputsOf(step, yield* withChange(definition, current, picked(change, named)))
+  const given = withMergedTexts(definition, current, picked(change, named))
+  const outputs = outputsOf(step, yield* withChange(definition, current, given))
   const isKept = (text: string): boolean => !step.outputs.includes((JSON.parse(text) as Place)[0]!)
   const kept = new Map([...names].filter(([text]) => isKept(text)))
   if (kept.has('[]')) kept.set('[]', [...kept.get('[]')!, ...step.outputs])
-  return { ...before, change: { ...change, ...outputs }, names: kept, unproven: without(unproven, step.outputs) }
+  return {
+    ...before,
+    change: { ...change, ...given, ...outputs },
+    names: kept,
+    unproven: without(unproven, step.outputs),
+  }
 }
 
 const writtenBy = (step: FieldStep): readonly string[] =>

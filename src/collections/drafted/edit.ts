@@ -93,7 +93,7 @@ const ifStored = (plain: Edit, decide: (current: Fields, stored?: StoredBytes) =
 
 function editOverMigrate(definition: Definition, draft: ChangingDraft, defaults: DefaultsIn | undefined): Soon<Edit> {
   assert(draft.version < stepsStartAt(definition), 'only a draft from before the first steps needs migrate')
-  if (draft.kind === 'update' && editsText(draft.change))
+  if (definition.migrate !== undefined && draft.kind === 'update' && editsText(draft.change))
     throw invalid(`editText() cannot be carried over the migrate function of "${definition.name}"; edit the text again`)
   const migrating = (plain: Edit): Edit =>
     ifStored(plain, async (current, stored) => {

@@ -20,6 +20,7 @@ import { stepsStartAt } from '../migrations/steps.ts'
 import type { DefaultsIn } from '../schema/defaults.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { merged } from '../schema/operators.ts'
+import { withMergedTexts } from '../schema/text-edits.ts'
 import type { Soon } from '../schema/validation.ts'
 import type { Place } from '../schema/watched-fields.ts'
 import type { Edit } from '../write/edits.ts'
@@ -37,7 +38,7 @@ export interface OnStored {
 function documentAfter(definition: Definition, draft: ChangingDraft, run: OnStored): Promise<Fields> {
   const { current, stored, defaults, editOf } = run
   const { kind, version, notes, base = {} } = draft
-  const fields = writtenFields(draft)
+  const fields = withMergedTexts(definition, current, writtenFields(draft))
   // Only a patched field is certain to be the same in both versions.
   const isKept = (place: Place, name: string): boolean =>
     place.length > 0 && isDeclaredIn(definition, merged(current, fields), place, name)

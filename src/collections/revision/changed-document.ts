@@ -216,7 +216,7 @@ function* settled(update: Update, defaults: DefaultsIn | undefined): Coroutine<F
     if (isSame(value, output)) continue
     if (isTextEdit(passed)) {
       if (typeof output !== 'string') throw refusal(definition, place, transformed)
-      if (value !== passed.operand.to && (yield* isFallbackAt(definition, place, input, output)))
+      if (!isEmpty(value) && (yield* isFallbackAt(definition, place, input, output)))
         throw refusal(definition, place, 'would be invalid once merged, and get its fallback; edit the stored text')
     } else if (kind !== undefined && !(isArray(output) && output.length === fieldOf(value, 'length')))
       throw refusal(definition, place, transformed)

@@ -131,10 +131,11 @@ const shownOperand = ({ kind, operand }: Operator): string =>
   shown(kind === 'editText' ? textsIn(operand).find(one => typeof one !== 'string') : operand)
 
 /**
- * For all merges of one update, because hosts run them for guests. Beyond it, the update is refused:
- * a coarser merge would make one text's result depend on the others.
+ * For all merges of one update, because hosts run them for guests. Beyond it, the update is
+ * refused: a coarser merge would make one text's result depend on the others.
  */
-const comparisonsMax = 300_000
+const comparisonsMax = 40_000
+const tooMuchText = 'has changed, and this update has too much text to merge; edit the stored text'
 
 /**
  * The change with values in the place of its operators. Patches stay.
@@ -163,15 +164,15 @@ export function operated(
       case 'editText': {
         if (found !== undefined && typeof found !== 'string') throw wrongType('a string')
         const { from, to } = operand as TextOperand
-        return mergeText(from, to, found ?? from, comparisons => {
-          work.comparisons += comparisons
-          if (work.comparisons > comparisonsMax)
-            throw refusal(
-              definition,
-              place,
-              'has changed, and this update has too much text to merge; edit the stored text',
-            )
-        })
+        const meter = {
+          comparisons: work.comparisons,
+          check() {
+            if (meter.comparisons > comparisonsMax) throw refusal(definition, place, tooMuchText)
+          },
+        }
+        const text = mergeText(from, to, found ?? from, meter)
+        work.comparisons = meter.comparisons
+        return text
       }
       case 'increment': {
         if (found === undefined) return operand

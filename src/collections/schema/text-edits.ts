@@ -3,7 +3,7 @@ import { editsText, isTextEdit, operatorOf, withPlainTexts } from '../../core-po
 import type { Fields } from '../format/layout.ts'
 import { valueAt } from '../format/values.ts'
 import type { Definition } from './definitions.ts'
-import { mapChange, merged, refusal, transformed } from './operators.ts'
+import { applied, mapChange, merged, refusal, transformed } from './operators.ts'
 import { parsersAt } from './parts.ts'
 import type { Coroutine } from './validation.ts'
 import type { Place } from './watched-fields.ts'
@@ -42,4 +42,18 @@ export function* withParsedTexts(definition: Definition, stored: Fields, change:
   }
   const parsed = mapChange(plain, (value, place) => outputs.get(JSON.stringify(place)) ?? value)
   return withTextEdits(definition, change, parsed)
+}
+
+/**
+ * The same change for this document, with edits that start from its texts. Code that applies a
+ * change several times then pays for one merge. @throws VALIDATION
+ */
+export function withMergedTexts(definition: Definition, stored: Fields, change: Fields): Fields {
+  if (!editsText(change)) return change
+  const result = applied(definition, stored, change)
+  return mapChange(change, (value, place) =>
+    isTextEdit(value)
+      ? operatorOf('editText', { from: valueAt(stored, place) ?? '', to: valueAt(result, place) })
+      : value,
+  )
 }

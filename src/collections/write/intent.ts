@@ -15,8 +15,8 @@ import type { Definition } from '../schema/definitions.ts'
 import type { Edit } from './edits.ts'
 
 /**
- * A call in the form of its draft. An update with texts has a name of its own, so that a host of 0.7
- * declines it. As an `update`, it would wait there for a newer host (D28).
+ * A call in the form of its draft. An update with texts has a name of its own, so that a host of
+ * 0.7 declines it. As an `update`, it would wait there for a newer host (D28).
  */
 export type IntendedEdit = readonly [write: DraftedWrite | 'editText', argument: StoredArgument]
 

@@ -114,14 +114,17 @@ export function testMixedTabs(release: string): void {
       await expect.poll(() => call(page, 'hasOlderUser', 'own')).toBe(false)
     })
 
-    if (release === '0.6')
-      test('D37 a released tab leaves an upsert in the outbox, for a later tab of this build', async ({ context }) => {
+    const unknown = release === '0.6' ? 'upsert' : release === '0.7' ? 'editText' : undefined
+    if (unknown !== undefined)
+      test(`D37 a released tab leaves an ${unknown} in the outbox, for a later tab of this build`, async ({
+        context,
+      }) => {
         const options = { name: 'own', storage: 'opfs' } as const
         const older = await context.newPage()
         await older.goto(server.url)
         await call(older, 'startReporting', 'released', options)
         const author = await start(context, 'current', options)
-        await call(author, 'card', 'left', 'upsert')
+        await call(author, 'card', 'left', unknown)
         await author.close()
         await expect.poll(() => call(older, 'reported'), { timeout: 40_000 }).toContain('VERSION_MISMATCH')
         expect([await call(older, 'pendingCount'), await call(older, 'cardCount')]).toEqual([1, 0])

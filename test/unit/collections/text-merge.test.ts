@@ -42,12 +42,14 @@ function expectKeptWords(from: string, to: string, stored: string): void {
 }
 
 describe('the laws', () => {
-  const unique = textsOf(Number.POSITIVE_INFINITY)
+  const short = textsOf(Number.POSITIVE_INFINITY)
+  const long = short.map(three => three.map(text => `${'x'.repeat(9000)}\n${text}`) as typeof three)
+  const unique = fc.oneof(short, long)
   const any = fc.oneof(unique, textsOf(3))
   const holds = (texts: typeof any, law: (from: string, to: string, stored: string) => void) =>
     fc.assert(
       fc.property(texts, three => void law(...three)),
-      { seed: 1, numRuns: 1000 },
+      { seed: 1, numRuns: 500 },
     )
 
   it('for one typist, it gives what plain values would', () =>
@@ -65,18 +67,22 @@ describe('the laws', () => {
     holds(any, (from, to, stored) => {
       const first = mergeText(from, to, stored)
       mergeText(stored, from, to)
-      expect(mergeText(from, to, stored, () => {})).toBe(first)
+      expect(mergeText(from, to, stored, { comparisons: 1e9, check() {} })).toBe(first)
     }))
 })
 
 it('all paragraphs share one budget, and keep their words when it is spent', () => {
   const paragraph = (side: string, n: number) => Array.from({ length: 150 }, (_, i) => `${side}${n}.${i}`).join(' ')
-  const text = (side: string) => Array.from({ length: 40 }, (_, n) => `${paragraph(side, n)}\n${n}`).join('\n')
-  let spent = 0
-  mergeText(text('a'), text('b'), text('c'), comparisons => {
-    spent += comparisons
-  })
-  expect(spent).toBeGreaterThan(150_000)
-  expect(spent).toBeLessThan(160_000)
+  const text = (side: string) => Array.from({ length: 80 }, (_, n) => `${paragraph(side, n)}\n${n}`).join('\n')
+  const meter = { comparisons: 0, check() {} }
+  mergeText(text('a'), text('b'), text('c'), meter)
+  expect(meter.comparisons).toBeGreaterThan(40_000)
+  expect(meter.comparisons).toBeLessThan(50_000)
   expectKeptWords(text('a'), text('b'), text('c'))
+})
+
+it('distant changes of a long text cost nothing', () => {
+  const [text, meter] = ['line\n'.repeat(100_000), { comparisons: 0, check() {} }]
+  expect(mergeText(text, `${text}mine`, `theirs ${text}`, meter) === `theirs ${text}mine`).toBe(true)
+  expect(meter.comparisons).toBe(0)
 })

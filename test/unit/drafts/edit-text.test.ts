@@ -82,13 +82,13 @@ describe.each(['collections', 'draft'] as const)('db.%s', way => {
   )
 
   it('has one budget for all texts of an update, which only merges use', async () => {
-    const long = 'line\n'.repeat(20_000)
+    const long = 'line\n'.repeat(3000)
     const each = (length: number, value: unknown) => Object.fromEntries(Array.from({ length }, (_, i) => [i, value]))
     const edit = (count: number, from: string, stored: string) =>
       written(
         { map: z.record(body, body) },
         { map: each(count, stored) },
-        { map: patch(each(count, editText(from, `${from}!`))) },
+        { map: patch(each(count, editText(from, `!${from}!`))) },
       )
     await edit(1, long, `?${long}`)
     await edit(5, long, long)
@@ -147,6 +147,7 @@ it.each<[string, z.ZodRawShape, object, Row, string?]>([
   ['a drop', {}, steps(dropField('body')), {}],
   ['a derivation', { body, size: z.number() }, steps(sized), { body: both, size: both.length }],
   ['a step in another variant', { body }, steps(dropField('body.from')), { body: both }],
+  ['a version without a migration', { body }, { version: 2 }, { body: both }],
   ['a conversion', { body }, steps(convertField('body', String)), { body: theirs }, 'VALIDATION'],
   ['migrate', { body }, { version: 2, migrate: (row: Row) => row }, { body: theirs }, 'VALIDATION'],
 ])('D39 a pending edit meets %s', async (_, fields, migration, result, code = undefined) => {
