@@ -79,7 +79,7 @@ export class FieldDriver {
   /** The input, while it has the focus. */
   private element: TextElement | undefined
   private listener: (() => void) | undefined
-  private cooling: ReturnType<typeof setTimeout> | undefined
+  private stopCooling: (() => void) | undefined
   private composing: ReturnType<typeof setTimeout> | undefined
 
   /** @param former The field of the key before. Its input may have the focus. */
@@ -90,6 +90,12 @@ export class FieldDriver {
     this.state = initial(value)
     if (this.element !== undefined) this.state = step(this.state, { type: 'focus', focus: 'focused' }).state
     this.view = { text: this.state.text, error: undefined }
+  }
+
+  /** Returns a function that stops it. The simulator puts its virtual time here. */
+  startTimer(ms: number, run: () => void): () => void {
+    const timer = setTimeout(run, ms)
+    return () => clearTimeout(timer)
   }
 
   /** Takes the arguments of the latest rendering. */
@@ -167,9 +173,9 @@ export class FieldDriver {
     const { state, effects } = step(before, input)
     this.state = state
     if (state.runFrom !== before.runFrom) this.run = {}
-    if (state.phase.type !== 'cooling') clearTimeout(this.cooling)
+    if (state.phase.type !== 'cooling') this.stopCooling?.()
     else if (before.phase.type !== 'cooling')
-      this.cooling = setTimeout(() => this.dispatch({ type: 'cooled' }), coolingMs)
+      this.stopCooling = this.startTimer(coolingMs, () => this.dispatch({ type: 'cooled' }))
     if (isOnlyOnPage(state) !== isOnlyOnPage(before))
       globalThis[isOnlyOnPage(state) ? 'addEventListener' : 'removeEventListener']?.('beforeunload', this.askToStay)
     this.show()

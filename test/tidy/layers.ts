@@ -139,6 +139,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   // It assembles pages and hosts, as a platform does.
   'tools/runs/lifetime': [
     ...layers,
+    'integrations/bindings',
     'src/host',
     'src/index.ts',
     'platform/simulation',

@@ -29,10 +29,7 @@ export function withTextEdits(definition: Definition, given: Fields, parsed: Fie
 /** For a direct call, so that it merges the same text as a draft. @throws VALIDATION */
 export function* withParsedTexts(definition: Definition, stored: Fields, change: Fields): Coroutine<Fields> {
   const places: Place[] = []
-  mapChange(
-    change,
-    (value, place) => isTextEdit(value) && valueAt(stored, place) !== value.operand.from && places.push(place),
-  )
+  mapChange(change, (value, place) => isTextEdit(value) && places.push(place))
   const plain = withPlainTexts(change)
   const known = merged(stored, plain)
   const outputs = new Map<string, unknown>()

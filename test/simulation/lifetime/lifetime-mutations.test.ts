@@ -208,6 +208,13 @@ const breaches: readonly Breach[] = [
     file: 'src/drafts/send/own-data.ts',
     edits: [['seenBy(call.id)!.hasDocument || call.defaults.base.isOnStored', 'false']],
   },
+  {
+    promise: 'Intent',
+    fault: 'an edit of a text replaces it, as a plain value does',
+    needs: ['typists'],
+    file: 'src/base/text-merge.ts',
+    edits: [['if (stored === from) return to', 'return to']],
+  },
 ]
 
 /** The same in a deep run, whose few new seeds might lack what a breach needs. */
@@ -221,8 +228,10 @@ it.each(breaches)('$promise: it is noticed if $fault', async breach => {
   for (const { name, plan } of new Set([...plans.filter(one => one.name === breach.likely), ...plans])) {
     const has = [plan.setup, ...(plan.traits ?? []), ...plan.schedule.map(({ kind }) => kind)]
     if (!breach.needs.every(need => has.includes(need))) continue
+    // Keystrokes take the place of the edits that the other breaches need.
+    const traits = (plan.traits ?? []).filter(one => one !== 'typists' || breach.needs.includes(one))
     await setImmediate()
-    broken.push(...(await runLifetime(plan)).violations.map(violation => violation.split(':')[0]!))
+    broken.push(...(await runLifetime({ ...plan, traits })).violations.map(violation => violation.split(':')[0]!))
     if (!broken.includes(breach.promise)) continue
     if (name !== breach.likely) console.log(`${breach.fault}: noticed by ${name}`)
     break

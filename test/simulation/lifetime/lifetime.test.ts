@@ -6,9 +6,11 @@ import { runLifetime } from '../../../tools/runs/lifetime/run.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { drawnPlan } from './lifetime-seeds.ts'
 
-const plans = seedsOf(50, 3000).map(drawnPlan)
+const plans = seedsOf(50, 3000)
+  .map(drawnPlan)
+  .map(one => ({ ...one, setup: `${one.plan.setup}${one.plan.traits?.includes('typists') ? ' with typists' : ''}` }))
 
-it.each(plans)('an app keeps its promises in $name, $plan.setup', async ({ plan, flags }) => {
+it.each(plans)('an app keeps its promises in $name, $setup', async ({ plan, flags }) => {
   // A run never returns to the event loop, which has to report the last one.
   await setImmediate()
   const { violations, judged, counts } = await runLifetime(plan)

@@ -7,6 +7,7 @@ import type { SeededRandom } from '../../../src/base/random.ts'
 import { type CollectionDefinitions, keepMutators } from '../../../src/index.ts'
 import { CardViews, cardMutators, cardsCollection, drawCardEdit } from './cards.ts'
 import { diaryCollection } from './diary.ts'
+import { bodyOf, essaysCollection } from './essay.ts'
 import { formOf, hasItems, type Installation, itemOf, itemsCollection, lastStock, openItems, stock } from './items.ts'
 import type { Aim, Item, Values } from './oracle/history.ts'
 import { type Note, wrongResults } from './oracle/queries.ts'
@@ -27,7 +28,7 @@ import {
 import { drawSetting, settingsCollection, valuesOfSettings } from './settings.ts'
 import { numbered, type Versions } from './versions.ts'
 
-type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings' | 'diary'
+type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings' | 'diary' | 'essays'
 
 /** The schemas are made at run time, so the compiler cannot derive this type. */
 export interface AppDatabase extends Omit<Database, 'collections' | 'draft' | 'mutate'> {
@@ -63,6 +64,7 @@ export function collectionsOf(release: Release, installation: Installation): Col
     ...(traits.includes('operators') && { posts: postsCollection(versions, keep) }),
     ...(traits.includes('cards') && { cards: cardsCollection }),
     ...(traits.includes('upserts') && { settings: settingsCollection(versions, keep) }),
+    ...(traits.includes('typists') && { essays: essaysCollection(versions, keep) }),
     ...(traits.includes('diaries') && { diary: diaryCollection }),
   } as CollectionDefinitions
 }
@@ -310,6 +312,7 @@ export class View {
       ...(hasItems(traits) && { items: db.collections.items.live(openItems) }),
       ...(traits.includes('operators') && { posts: db.collections.posts.live() }),
       ...(traits.includes('upserts') && { settings: db.collections.settings.live() }),
+      ...(traits.includes('typists') && { essays: db.collections.essays.live() }),
       ...(traits.includes('queries') && liveQueries(db)),
       ...(this.cards && { board: this.cards.board }),
     }
@@ -325,6 +328,10 @@ export class View {
 
   get tags(): readonly number[] | undefined {
     return this.results.posts?.current?.[0]?.tags as number[] | undefined
+  }
+
+  get essay(): string | undefined {
+    return bodyOf(this.versions, this.results.essays?.current)
   }
 
   get items(): Item[] {

@@ -11,6 +11,7 @@ import type { Excuse } from './oracle/excuses.ts'
 import type { Delay, Edit, Outcome, Screen, Viewer } from './oracle/history.ts'
 import { hasNotes } from './oracle/presence.ts'
 import { type Release, versionOf } from './releases.ts'
+import { EssayTypist } from './typist.ts'
 
 /** What a page needs to know of its device. */
 export interface Surroundings {
@@ -48,6 +49,7 @@ export class Page {
   private readonly waits = new Map<Excuse, number>()
   /** Defined if it has opened the copy of another user: the edits that were made there. */
   private strayEdits: Edit[] | undefined
+  private typist: EssayTypist | undefined
   private hasToken = false
   private isFrameDue = false
   private readonly directWrites: Edit[] = []
@@ -149,6 +151,13 @@ export class Page {
     )
   }
 
+  pressKey(random: SeededRandom): void {
+    // A merge reports a conflict for a document that two sides have written.
+    if (this.state.type !== 'open' || this.isApart) return
+    this.typist ??= new EssayTypist(this.context, this, this.state.view)
+    this.typist.press(random)
+  }
+
   withdraw(draft: Draft): void {
     const { context } = this
     const { edit } = context.drafts.get(draft.id)!
@@ -205,6 +214,7 @@ export class Page {
     this.isFrameDue = true
     void this.context.sleep(0).then(() => {
       this.isFrameDue = false
+      this.typist?.render()
       this.look()
     })
   }

@@ -121,6 +121,7 @@ const traitShares = {
   steps: 0.85,
   'a former migrate': 0.3,
   'watchful users': 0.5,
+  typists: 0.3,
   // It comes with the event `newcomer`.
   diaries: 0,
 }
@@ -189,6 +190,7 @@ const addedTraits: readonly Trait[] = [
   'steps',
   'a former migrate',
   'watchful users',
+  'typists',
   'diaries',
 ]
 

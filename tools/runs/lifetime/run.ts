@@ -13,6 +13,7 @@ import { insertCards, readCards } from './cards.ts'
 import { Context, said } from './context.ts'
 import { Device, type Place } from './device.ts'
 import { diaryOf, entryOf } from './diary.ts'
+import { bodyOf, essayId } from './essay.ts'
 import { appEvents } from './events/app.ts'
 import { connectionEvents } from './events/connection.ts'
 import { copyEvents } from './events/copy.ts'
@@ -36,7 +37,7 @@ import type { Page } from './page.ts'
 import { deviceNames, kindsWithLookups, type LifeEvent, type LifetimePlan, type Setup } from './plan.ts'
 import { postId } from './post.ts'
 import { checkQueries } from './queries.ts'
-import { columnsOf, type Fields, type Release, valuesOf } from './releases.ts'
+import { columnsOf, type Fields, type Release, valuesOf, versionsOf } from './releases.ts'
 import { Server } from './server.ts'
 import { watch } from './watchful.ts'
 import { Witness } from './witness.ts'
@@ -195,6 +196,7 @@ class Life {
       if (hasItems(context.traits) && context.traits.includes('a bad document'))
         await page.db!.collections.items.insert(badItem)
       if (context.traits.includes('operators')) await page.db!.collections.posts.insert({ id: postId })
+      if (context.traits.includes('typists')) await page.db!.collections.essays.insert({ id: essayId })
       if (context.traits.includes('cards')) await insertCards(page.db!)
       if (context.traits.includes('diaries')) await page.db!.collections.diary.insertMany(diaryOf('room'))
       if (this.isWatched || schedule.some(({ kind }) => kindsWithLookups.includes(kind)))
@@ -356,16 +358,30 @@ class Life {
       diary: context.traits.includes('diaries')
         ? (await db.collections.diary.find({}, { consistency: 'linearizable' })).map(entryOf)
         : undefined,
+      essay: context.traits.includes('typists')
+        ? bodyOf(
+            versionsOf(context.newest, context.traits),
+            await db.collections.essays.find({}, { consistency: 'linearizable' }),
+          )
+        : undefined,
       wrong: context.traits.includes('queries') ? await checkQueries(db) : {},
       cards: context.traits.includes('cards') ? await readCards(db, context.isSerial) : undefined,
     })
-    const { values, jobRuns, items, stocked, wrong, cards, diary } = await (server?.use(read) ??
+    const { values, jobRuns, items, stocked, wrong, cards, diary, essay } = await (server?.use(read) ??
       context.within(60_000, read(devices[0]!.db!)))
     const room = { ...values, ...wrong, ...cards?.wrong }
     for (const { state } of this.pages)
       if (cards !== undefined && state.type === 'open')
         Object.assign(room, await context.within(60_000, state.view.cards!.faultsAtRest(cards.isShared)))
-    context.history.end = { room, items, stocked, jobRuns, diary, screens: this.pages.map(({ screen }) => screen!) }
+    context.history.end = {
+      room,
+      items,
+      stocked,
+      jobRuns,
+      diary,
+      essay,
+      screens: this.pages.map(({ screen }) => screen!),
+    }
   }
 
   /** Waits until nothing is left to do. Returns false, and records why, if that does not happen. */

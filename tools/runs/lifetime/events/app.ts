@@ -21,6 +21,7 @@ const pageOf = ({ device, random }: Scene): Page | undefined =>
 
 export async function type(scene: Scene): Promise<void> {
   const { context, device, random } = scene
+  if (context.traits.includes('typists') && random.chance(0.4)) return typeWords(scene)
   for (let left = random.pick([1, 1, 2, 5]); left > 0; left--) {
     const page = pageOf(scene)
     if (page === undefined) return
@@ -37,6 +38,15 @@ export async function type(scene: Scene): Promise<void> {
       return drawEdit({ release, random, ids, items, tags, cards, traits: context.traits, photoBytes }, edit)
     })
     await context.sleep(random.pick([0, 5, 100]))
+  }
+}
+
+async function typeWords(scene: Scene): Promise<void> {
+  const { context, device, random } = scene
+  const page = pageOf(scene)
+  for (let left = random.pick([1, 2, 4, 12]); left > 0 && device.state !== 'frozen'; left--) {
+    page?.pressKey(random)
+    await context.sleep(random.pick([0, 30, 200]))
   }
 }
 

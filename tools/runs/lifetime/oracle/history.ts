@@ -204,6 +204,14 @@ export interface Newcomer {
   readonly written: string[]
 }
 
+/** What a user has done in one field of the essay. Each word is typed once in a run. */
+export interface Typing {
+  readonly typed: Set<string>
+  readonly deleted: Set<string>
+  /** Its drafts, each with all words of its text. */
+  readonly saves: { readonly edit: Edit; readonly words: ReadonlySet<string> }[]
+}
+
 /** Storage was wiped or put back, so what happened in this time may be gone. */
 export interface Loss {
   readonly fromMs: number
@@ -235,6 +243,7 @@ export interface End {
   readonly screens: readonly Screen[]
   /** How often the job of an order has run, unless that is once. */
   readonly jobRuns: Values
+  readonly essay?: string | undefined
   readonly diary?: readonly Entry[] | undefined
 }
 
@@ -253,6 +262,7 @@ export class History {
   readonly copies = new Set<string>()
   readonly ledger: LedgerCall[] = []
   readonly edits: Edit[] = []
+  readonly typings: Typing[] = []
   readonly screens: Screen[] = []
   readonly lookups: Lookup[] = []
   readonly backups: Backup[] = []

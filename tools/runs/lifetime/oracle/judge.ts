@@ -24,6 +24,7 @@ import { ItemJudge, type Standing } from './items.ts'
 import { faultsOfJoins } from './joins.ts'
 import { faultOfLedger, syncMs } from './ledger.ts'
 import { faultsOfAnswers, faultsOfMerges } from './presence.ts'
+import { faultsOfWords } from './words.ts'
 
 /** The time that a page may take to open, to show a draft, or to report what it shows. */
 const patienceMs = 4000
@@ -92,6 +93,8 @@ export class Judge implements Standing {
     for (const edit of edits) yield* this.faultsOfSender(edit)
     for (const fault of new Set(new ItemJudge(this.history, this, this.allowance).faults())) yield `Intent: ${fault}`
     if (end !== undefined) yield* [...this.faultsOfEnd(end.room), ...this.unsettled(end)]
+    if (end !== undefined)
+      for (const fault of faultsOfWords(this.history, this, end.essay)) yield `Intent: in the end the essay ${fault}`
     for (const what of this.history.silences) yield `Restore: ${what}`
     for (const { room, restored } of restores) {
       const fault = typeof restored === 'string' ? `fails with ${restored}` : difference(restored, room)

@@ -1,0 +1,37 @@
+/**
+ * Judges the essay. Each typed word is stored, was deleted by a user who saw it, or stands in a
+ * refused draft. No other word is stored.
+ */
+import { described, type History, type Typing } from './history.ts'
+import type { Standing } from './items.ts'
+
+export const wordsOf = (text: string): ReadonlySet<string> => new Set(text.match(/\S+/g))
+
+export function* faultsOfWords({ typings }: History, standing: Standing, essay = ''): Iterable<string> {
+  const stored = wordsOf(essay)
+  for (const word of stored)
+    if (!typings.some(({ typed }) => typed.has(word))) yield `has the word ${word}, which no user has typed`
+  for (const { typed, saves } of typings)
+    for (const word of typed) {
+      if (stored.has(word) || typings.some(({ deleted }) => deleted.has(word))) continue
+      const first = saves.findIndex(({ words }) => words.has(word))
+      if (first >= 0 && isOwed(word, saves.slice(first), standing))
+        yield `lacks the word ${word} of ${described(saves[first]!.edit)}`
+    }
+}
+
+/**
+ * A draft without a commit passes its words on to the field's next one. A folded draft has no
+ * outcome, so it shares that of a later draft with the word.
+ * @param saves From the one that has added the word.
+ */
+function isOwed(word: string, saves: Typing['saves'], standing: Standing): boolean {
+  let isDue = false
+  for (const { edit } of saves.filter(({ words }) => words.has(word))) {
+    if (standing.mayBeLost(edit)) return false
+    if (edit.outcome?.type === 'committed') return true
+    // A draft that was never kept has replaced none.
+    if (edit.keptMs !== undefined) isDue = standing.isSure(edit)
+  }
+  return isDue
+}
