@@ -110,7 +110,7 @@ const breaches: readonly Breach[] = [
     likely: 'offline-over-steps.json',
     needs: ['steps', 'release', 'offline'],
     file: 'src/collections/drafted/carry.ts',
-    edits: [['{ ...change, ...outputs }', 'change']],
+    edits: [['{ ...change, ...given, ...outputs }', 'change']],
   },
   {
     promise: 'Intent',
@@ -211,6 +211,7 @@ const breaches: readonly Breach[] = [
   {
     promise: 'Intent',
     fault: 'an edit of a text replaces it, as a plain value does',
+    likely: 'seed 1',
     needs: ['typists'],
     file: 'src/base/text-merge.ts',
     edits: [['if (stored === from) return to', 'return to']],
