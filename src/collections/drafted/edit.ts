@@ -114,7 +114,7 @@ function presentEdit(definition: Definition, draft: ChangingDraft, defaults?: De
   const editOf = (given: Fields, run?: Run, ofRun = defaults): Edit =>
     draft.kind === 'put'
       ? replacedOf(definition, given)
-      : updateOf(definition, draft.id, given, ofRun, { ...run, ...ofSteps, isDrafted: true })
+      : updateOf(definition, draft.id, given, ofRun, { isDrafted: true, ...run, ...ofSteps })
   return ifStored(editOf(fields), current => {
     // The call may have drawn a default for another variant than the stored one.
     const isOfVariant = (place: Place, name: string): boolean => {

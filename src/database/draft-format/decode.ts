@@ -37,19 +37,22 @@ import {
 export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraft {
   const texts: DraftedText[] = []
   const stored = untagged(fieldsIn(argument) ?? {}, texts)
-  const { version, id, document, change, orInsert, input, names, creators, claim } = stored
-  const dependencies = { creators: entriesIn(creators, isText), prediction: claim }
+  const { version, id, document, change, orInsert, input, names, claim: prediction } = stored
+  const creators = entriesIn(stored['creators'], isText)
   if (write === 'delete') {
     const isUnseen = fieldsIn(names)?.['isBlind'] === true
     return { kind: write, version: isVersion(version) ? version : undefined, id, isUnseen, creators, prediction }
   }
   const fields = write === 'update' ? change : document
-  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, ...dependencies }
-  if (write === 'insert') return { kind: write, version, document: fields, ...dependencies }
-  const noted = { version, ...decodeNotes(stored), ...decodeBase(stored), ...dependencies }
-  if (write === 'put') return { kind: write, document: fields, ...noted }
-  const update = { id, change: fields, input: fieldsIn(input), texts, ...noted }
-  return isFields(orInsert) ? { kind: 'upsert', orInsert, ...update } : { kind: 'update', ...update }
+  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, creators, prediction }
+  if (write === 'insert') return { kind: write, version, document: fields, creators, prediction }
+  const { notes, rawNames, mayLackVariants } = decodeNotes(stored)
+  const [base, hasBaseOnRequest] = [decodeBase(stored), stored['base'] === true]
+  const noted = { version, notes, rawNames, mayLackVariants, base, hasBaseOnRequest, creators, prediction }
+  // A spread would cost as much as all the rest.
+  if (write === 'put') return Object.assign(noted, { kind: write, document: fields })
+  const update = Object.assign(noted, { kind: write, id, change: fields, input: fieldsIn(input), texts })
+  return isFields(orInsert) ? { ...update, kind: 'upsert', orInsert } : update
 }
 
 /**

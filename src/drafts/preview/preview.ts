@@ -362,6 +362,6 @@ export class Preview {
     const ran = { call, trace, ops, refusal, era, ofCreator }
     if (ops.length === 0) return { ...ran, error: thrown, created: refusal && null, hasNamedSpace: own?.hasNamedSpace }
     const put = call.target && isPutOrUpsert(call.target) && !call.isOnSeen ? call.target.name : undefined
-    return { ...ran, created: call.created, inserted: call.inserted, put }
+    return { created: call.created, inserted: call.inserted, put, ...ran }
   }
 }
