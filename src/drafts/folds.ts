@@ -107,9 +107,13 @@ export class Folds {
     return folds
   }
 
-  private mayInherit({ keystroke, texts }: Call): boolean {
-    if (keystroke!.told === undefined) return false
-    return isCutOff(this.driver.state) || (keystroke!.run.pace === 'behind' && texts.length > 0)
+  private mayInherit({ id, keystroke, texts }: Call): boolean {
+    const { state, screen } = this.driver
+    const { told, run } = keystroke!
+    if (isCutOff(state)) return told !== undefined
+    // A guest whose every key loads rows, as for a unique index, tells its field only in a pause.
+    const isPreviewed = told !== undefined || Boolean(screen?.shown?.executions.outcomeOf(id)?.ops.length)
+    return isPreviewed && run.pace === 'behind' && texts.length > 0
   }
 
   /** @param next The draft just after `call`: the heir, or one that it replaces. */

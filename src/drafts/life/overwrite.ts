@@ -27,8 +27,7 @@ const known = new WeakMap<Call, string | undefined>()
 function placesSetBy(call: Call): string | undefined {
   const { decoded } = call
   if (!known.has(call) && decoded && 'change' in decoded) {
-    // The input of an edit that the schema has trimmed would pass for a plain text.
-    const places = placesOf(call.texts.length > 0 ? decoded.change : { ...decoded.change, ...decoded.input })
+    const places = placesOf({ ...decoded.change, ...decoded.input })
     known.set(call, places.includes(undefined) ? undefined : places.sort().join())
   }
   return known.get(call)

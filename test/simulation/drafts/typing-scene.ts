@@ -26,7 +26,9 @@ const schema = z
   })
   // Only a preview or the host can tell, because it takes the stored document.
   .refine(({ text, banned }) => !text.endsWith(banned))
-const collections = { notes: collection({ key: 'id', schema }) }
+/** With this index, the preview of each key asks the host for a row. */
+const indexes = { byText: { on: ['text'], unique: true } } as const
+const collections = { notes: collection({ key: 'id', schema, indexes }) }
 type App = Database<typeof collections>
 export type Scene = Awaited<ReturnType<typeof sceneOf>>
 
