@@ -42,7 +42,7 @@ export interface KeptBase {
   readonly creators?: readonly string[]
   /** The `Prediction` for a creator that the argument lacks. */
   readonly claim?: object | undefined
-  /** Where its texts start now, and the ids of the drafts that must no longer run for that (D43). */
+  /** Where its texts start now, and the ids of the drafts that must no longer run (D43). */
   readonly inherited?: { readonly starts: readonly TextStart[]; readonly replaces: readonly string[] } | undefined
 }
 
