@@ -78,7 +78,7 @@ describe.each([{ merge: false }, { merge: true }])('a field with merge: $merge',
     play(async ({ open, sleep, stored, judged }) => {
       const [tab, other] = [await open(), await open()]
       const heard = new Map<string, Draft>()
-      other.db.drafts.subscribe(list => list.map(draft => heard.set(draft.id, draft)))
+      other.db.drafts.subscribe(list => list!.map(draft => heard.set(draft.id, draft)))
       if (sender === 'its own') other.outbox.exclusively = () => new Promise(() => {})
       else {
         const { exclusively } = tab.outbox
@@ -166,7 +166,7 @@ test("D47 a field hears of a failure before a partner's write takes its text off
 
 test('D47 it hears of a refusal with EXISTS, for which committed waits for live results', () =>
   play(async ({ open }) => {
-    const draft = (await open()).db.draft.notes.insert({ id: 1, text: 'Rye' }) as Draft & FieldDraft
+    const draft = (await open()).db.draft.notes.insert({ id: 1, text: 'Rye' }) as unknown as Draft & FieldDraft
     const heard: unknown[] = []
     draft.joinField({}, preview => heard.push(preview))
     expect(await outcomesOf([draft])).toEqual(['EXISTS'])

@@ -210,7 +210,7 @@ export class Tab {
         return this.wake()
       default:
         // The others concern only the screen, and reports.
-        effect.type satisfies 'numbered' | 'sending' | 'left' | 'lost id named' | 'held'
+        effect.type satisfies 'numbered' | 'sending' | 'left' | 'lost id named' | 'pass texts on' | 'held'
     }
   }
 
