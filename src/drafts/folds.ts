@@ -14,7 +14,7 @@
  */
 
 import { partitionPoint } from '../base/search.ts'
-import type { DraftDriver } from './driver.ts'
+import type { DriverParts } from './driver-parts.ts'
 import type { Call } from './life/call.ts'
 import { isCutOff } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
@@ -31,12 +31,12 @@ export class Folds {
   private state: 'idle' | 'running' | 'outdated' | 'yielding' = 'idle'
   /** `Outbox.attempted` in the last pass. It never falls below that again. */
   private attempted = 0
-  private readonly driver: DraftDriver
+  private readonly driver: DriverParts
   private readonly outbox: Outbox
   private readonly typed: ReadonlySet<Call>
 
   /** @param typed The undecided drafts of this page's fields, in order. */
-  constructor(driver: DraftDriver, outbox: Outbox, typed: ReadonlySet<Call>) {
+  constructor(driver: DriverParts, outbox: Outbox, typed: ReadonlySet<Call>) {
     this.driver = driver
     this.outbox = outbox
     this.typed = typed

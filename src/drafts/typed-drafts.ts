@@ -6,13 +6,20 @@
  *      after they have it.
  */
 
-import type { DraftDriver, DraftsOptions } from './driver.ts'
+import type { Database } from '../api/types.ts'
+import type { DriverParts } from './driver-parts.ts'
 import { Folds } from './folds.ts'
 import type { Call } from './life/call.ts'
 import type { FieldRun, Keystroke } from './life/keystroke.ts'
 import { isCutOff } from './life/machine.ts'
 import type { Input } from './life/state.ts'
+import type { Outbox } from './outbox/outbox.ts'
 import { isWindowFull } from './send/field-window.ts'
+
+interface Options {
+  readonly db: Pick<Database, 'live'>
+  readonly outbox: Outbox
+}
 
 /** A guest's field is behind once its window has held a keystroke for this time. */
 const behindMs = 1_000
@@ -23,10 +30,10 @@ export class TypedDrafts {
   private readonly calls = new Set<Call>()
   private readonly runs = new WeakMap<object, FieldRun>()
   private readonly folds: Folds
-  private readonly driver: DraftDriver
-  private readonly options: DraftsOptions
+  private readonly driver: DriverParts
+  private readonly options: Options
 
-  constructor(driver: DraftDriver, options: DraftsOptions) {
+  constructor(driver: DriverParts, options: Options) {
     this.driver = driver
     this.options = options
     this.folds = new Folds(driver, options.outbox, this.calls)

@@ -1,13 +1,13 @@
 /** `Draft.withdraw` and `Draft.dismiss`: the app takes a draft out of the outbox. */
 import { HarmonyError } from '../base/errors.ts'
-import type { DraftDriver } from './driver.ts'
+import type { DriverParts } from './driver-parts.ts'
 import type { Call } from './life/call.ts'
 import { withdrawal } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
 import type { Outbox } from './outbox/outbox.ts'
 
 /** @throws CONFLICT, and the errors of the outbox. */
-export async function withdraw(driver: DraftDriver, outbox: Outbox, call: Call): Promise<void> {
+export async function withdraw(driver: DriverParts, outbox: Outbox, call: Call): Promise<void> {
   const { sender, bases, continuations } = driver
   await call.kept
   await sender.withdrawing(serialOf(call), async () => {
@@ -30,7 +30,7 @@ export async function withdraw(driver: DraftDriver, outbox: Outbox, call: Call):
 }
 
 /** @throws The errors of the outbox. */
-export async function dismiss(driver: DraftDriver, call: Call): Promise<void> {
+export async function dismiss(driver: DriverParts, call: Call): Promise<void> {
   if (!driver.state.drafts.has(call.id) || call.state === 'committed') return
   if (call.stored === undefined) driver.dispatch({ type: 'dropped', id: call.id })
   else await driver.continuations.remove([call])
