@@ -266,6 +266,45 @@ it.each(['preview', 'refusal'])('starts afresh when a %s tells that a join has r
   expect([field.input.value, field.error]).toEqual(["The room's text", undefined])
 })
 
+/** A kept draft that stays undecided. The test gives its previews. */
+function pendingDraft() {
+  const draft = {
+    kept: Promise.resolve(),
+    committed: new Promise(() => {}),
+    preview: (_: { isCutOff: boolean }): void => {},
+    joinField: (_: object, preview: unknown): unknown => Object.assign(draft, { preview }),
+    nextFromOf: (_: string, to: string) => to,
+    withdraw() {},
+  }
+  return draft
+}
+
+it.each([
+  { event: 'an earlier key commits before the connection is lost', isCutOff: false, values: ['Teas'] },
+  { event: 'it is loaded again offline', isCutOff: true, values: [undefined, 'Tea'] },
+])('FLD7 keeps its text over a value without drafts, if $event', async ({ isCutOff, values }) => {
+  vi.useFakeTimers()
+  const draft = pendingDraft()
+  const { field, value } = mounted(() => draft as never)
+  field.set('Teaspoon')
+  await pass()
+  draft.preview({ isCutOff })
+  for (value.value of values) await pass()
+  draft.preview({ isCutOff: true })
+  await pass(2000)
+  expect(field.input.value).toBe('Teaspoon')
+})
+
+it('FLD8 with merge, takes the old value for no echo of an added space', async () => {
+  vi.useFakeTimers()
+  const scope = effectScope()
+  onTestFinished(() => scope.stop())
+  const field = scope.run(() => useField(['a'], shallowRef('Tea'), pendingDraft as never, { merge: true }))!
+  field.set('Tea ')
+  await pass(2000)
+  expect([field.input.value, field.error]).toEqual(['Tea ', undefined])
+})
+
 it('takes no failure from a database that closes with a kept draft', async () => {
   const notes = collection({ schema: z.object({ id: z.string(), text: z.string() }), key: 'id' })
   const { db } = await (await offlineDevice({ notes }, {}))()
