@@ -46,8 +46,9 @@ export type Origin<D> =
   | { readonly type: 'edit'; readonly draft: D; readonly edit: Edit }
 
 type Preview =
-  /** `open`: there is none yet, or the commit will soon tell more. */
-  { readonly type: 'open' | 'good offline' | 'failing' } | { readonly type: 'failing offline'; readonly error: Error }
+  /** `open`: there is none yet, or the write has committed. */
+  | { readonly type: 'open' | 'good' | 'good offline' | 'failing' }
+  | { readonly type: 'failing offline'; readonly error: Error }
 
 /** One call of `save`. */
 interface Write<D> {
@@ -57,7 +58,7 @@ interface Write<D> {
   readonly progress: 'running' | 'drafted' | 'kept' | 'committed'
   /** The last value that was like the text. Until there is one, the last value. */
   readonly echo: string | undefined
-  /** `old`: no other value has come since the keystroke. */
+  /** `old`: no other text has come since the keystroke, or since the connection was lost. */
   readonly value: 'old' | 'new'
   readonly preview: Preview
   /** What its text stands for. Until `save` has returned, and if it throws: what was typed over. */
@@ -174,6 +175,7 @@ function recorded<D>(state: State<D>, input: Input<D>, effects: Effect<D>[]): St
       return saving({ ...(isOverOtherText ? withNewRun(state) : state), text }, text, effects)
     }
     case 'value':
+      if (input.value === undefined || state.value === undefined) return { ...state, value: input.value }
       return { ...state, value: input.value, newest: newest && { ...newest, value: 'new' } }
     case 'focus':
       return { ...state, focus: input.focus }
@@ -186,8 +188,12 @@ function recorded<D>(state: State<D>, input: Input<D>, effects: Effect<D>[]): St
       return phase.type === 'cooling' ? { ...state, phase: { type: 'resting' } } : state
     case 'returned':
       return returned(state, input, effects)
-    case 'previewed':
-      return noting(state, input.number, { preview: previewOf(input.error, input.isCutOff) })
+    case 'previewed': {
+      const preview = previewOf(input.error, input.isCutOff)
+      // While connected, the commits of earlier keystrokes change even a value that lacks drafts.
+      const hasDisconnected = input.isCutOff && newest?.preview.type === 'good'
+      return noting(state, input.number, { preview, ...(hasDisconnected && { value: 'old' }) })
+    }
     case 'kept':
       return noting(retiring(state, input.number, effects), input.number, { progress: 'kept' })
     case 'committed':
@@ -206,7 +212,7 @@ function recorded<D>(state: State<D>, input: Input<D>, effects: Effect<D>[]): St
 const open: Preview = { type: 'open' }
 
 function previewOf(error: Error | undefined, isCutOff: boolean): Preview {
-  if (error === undefined) return isCutOff ? { type: 'good offline' } : open
+  if (error === undefined) return { type: isCutOff ? 'good offline' : 'good' }
   return isCutOff ? { type: 'failing offline', error } : { type: 'failing' }
 }
 
@@ -272,12 +278,16 @@ function settled<D>(before: State<D>): State<D> {
   return { ...state, phase, ...(state.focus !== 'composing' && shownIn(phase, state)) }
 }
 
-const isEchoed = ({ echo, text }: Write<unknown>): boolean => isAlike(echo, text)
+/** An edit knows its exact text. After a false echo, the next one would start from an old value. */
+const isEchoOf = ({ origin, text }: Write<unknown>, value: string | undefined): boolean =>
+  origin.type === 'edit' ? value === origin.edit.parsed : isAlike(value, text)
+
+const isEchoed = (write: Write<unknown>): boolean => isEchoOf(write, write.echo)
 
 function withEcho<D>(state: State<D>): State<D> {
   const { phase, newest, value } = state
   if (newest === undefined || (phase.type !== 'writing' && phase.type !== 'cooling')) return state
-  return isAlike(value, newest.text) || !isEchoed(newest) ? { ...state, newest: { ...newest, echo: value } } : state
+  return isEchoOf(newest, value) || !isEchoed(newest) ? { ...state, newest: { ...newest, echo: value } } : state
 }
 
 function duePhase<D>({ phase, newest, value, focus }: State<D>): Phase {

@@ -5,6 +5,7 @@
  * D44  Only a field that is behind is folded: the device is cut off, or a guest's window holds its
  *      drafts with `editText`. The heir overwrites the others, and no pending draft lies between
  *      them. Creators stay. An heir whose preview fails replaces only drafts that fail, too.
+ *      Plain values that were typed while connected stay: a rule may refuse only a later one.
  *
  *   state     meaning                                         next
  *   idle      a pass begins when there is something to fold   running
@@ -119,6 +120,7 @@ export class Folds {
   /** @param next The draft just after `call`: the heir, or one that it replaces. */
   private mayReplace(heir: Call, call: Call, next: Call): boolean {
     if (call.keystroke?.run !== heir.keystroke!.run || !overwrites(next, call)) return false
+    if (call.texts.length === 0 && !call.keystroke.wasCutOff) return false
     if (heir.wouldBeRefused !== undefined && call.wouldBeRefused === undefined) return false
     return call.target!.write === 'update' || !this.draftsOfDocument(call).some(one => one.creators.includes(call.id))
   }

@@ -40,14 +40,17 @@ export class TypedDrafts {
   }
 
   /** As `FieldDraft.joinField`. */
-  add(call: Call, field: object, onPreview: Keystroke['onPreview']): void {
-    if (call.isDecided || call.keystroke !== undefined) return
+  add({ id }: Call, field: object, onPreview: Keystroke['onPreview']): void {
+    // The app may have wrapped the draft.
+    const call = this.driver.state.drafts.get(id)
+    if (call === undefined || call.isDecided || call.keystroke !== undefined) return
     const run: FieldRun = this.runs.get(field) ?? { pace: 'keeps up', pending: 0 }
     this.runs.set(field, run)
     if (run.pending++ === 0) run.pace = 'keeps up'
-    call.keystroke = { run, onPreview, told: undefined, sending: 'may leap' }
+    call.keystroke = { run, onPreview, wasCutOff: false, told: undefined, sending: 'skippable' }
     this.calls.add(call)
     const onKept = (): void => {
+      call.keystroke!.wasCutOff = isCutOff(this.driver.state)
       this.watchPace(call)
       void this.tellOnceShown([call])
     }
@@ -104,6 +107,9 @@ export class TypedDrafts {
   private tell(call: Call): void {
     if (!this.hasNews(call)) return
     const keystroke = call.keystroke!
+    // A guest's first preview may come only with the loss of its connection, which FLD7 must see.
+    if (keystroke.told === undefined && !keystroke.wasCutOff && isCutOff(this.driver.state))
+      keystroke.onPreview({ error: call.previewError, isCutOff: false })
     keystroke.told = { error: call.previewError, isCutOff: isCutOff(this.driver.state) }
     keystroke.onPreview(keystroke.told)
   }
@@ -122,7 +128,7 @@ export class TypedDrafts {
     })
   }
 
-  /** Only this tab can fold or leap. Another one would keep the lock until each key is sent. */
+  /** Only this tab can fold or skip keys. Another one would keep the lock until each is sent. */
   private askForLock(): void {
     const first = this.calls.size > 1 ? this.driver.state.undecided.all[0] : undefined
     if (first?.keystroke?.run.pace === 'behind' && !this.driver.sender.isSending())

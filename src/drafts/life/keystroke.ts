@@ -12,8 +12,10 @@ export interface FieldRun {
 export interface Keystroke {
   readonly run: FieldRun
   readonly onPreview: (preview: FieldPreview) => void
+  /** The device was cut off when the draft was kept. */
+  wasCutOff: boolean
   /** What the field has heard last. Undefined until the draft is kept and previewed. */
   told: FieldPreview | undefined
-  /** `by itself`: a leap over this draft has failed, so the host has to judge it (D46). */
-  sending: 'may leap' | 'by itself'
+  /** `by itself`: the draft sent in its place has failed, so the host must judge this one (D46). */
+  sending: 'skippable' | 'by itself'
 }

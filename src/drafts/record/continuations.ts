@@ -20,6 +20,7 @@ import { type DecodedDraft, type DraftedText, type StoredArgument, textsOf } fro
 import { encodeArgument } from '../format/arguments.ts'
 import type { Call } from '../life/call.ts'
 import type { TextStart } from '../life/kept-defaults.ts'
+import { serialOf } from '../life/ordered.ts'
 import type { Machine, Target } from '../life/state.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import type { Executions } from '../preview/executions.ts'
@@ -85,7 +86,16 @@ export class Continuations {
       return execution && execution.error !== undefined
     }
     const shown = replacedBy(call).flatMap(id => (fails(id) === false ? earlier.outcomeOf(id)!.call.texts : []))
-    const texts = this.textsOf(call, fails).map(text => ({ ...text, from: atPlaceOf(text, shown)?.to ?? text.from }))
+    // A preview that began before a refusal still runs that draft, whose start was inherited since.
+    const refused = [...this.failed.keys()]
+      .flatMap(id => (fails(id) === false ? earlier.outcomeOf(id)!.call : []))
+      .filter(({ target }) => target?.name === call.target?.name)
+      .sort((a, b) => serialOf(a) - serialOf(b))
+      .flatMap(one => this.textsOf(one))
+    const texts = this.textsOf(call, fails).map(text => {
+      const ran = [...refused.filter(one => areSame([one], [text])), ...shown]
+      return { ...text, from: atPlaceOf(text, ran)?.to ?? text.from }
+    })
     return this.argumentOf(call, argument, texts)
   }
 

@@ -5,11 +5,11 @@
  * D45  Of the drafts that overwrite each other, a guest has only a *window* in flight, or a single
  *      one while their field is behind. A tab cannot tell which drafts of other tabs are
  *      keystrokes, so it applies the window to all of those.
- * D46  A field without `editText` catches up by a *leap*: only the newest waiting draft is sent,
+ * D46  A field without `editText` catches up by skipping: only the newest waiting draft is sent,
  *      and the others stay in the outbox. Its commit counts as theirs. After any other answer, all
  *      are sent in order, so the last text that the rules allow is stored.
  *
- * A leap needs no record. If its answer is lost, all its drafts are repeated. A host that has
+ * Skipping needs no record. If the answer is lost, all the drafts are repeated. A host that has
  * committed the newest one takes the others for committed, since its watermark has passed them.
  */
 
@@ -22,7 +22,8 @@ import type { Batch, DraftChannel } from './channel.ts'
 
 const window = { drafts: 8, bytes: 64 * 1024 } as const
 
-const catchesUp = ({ keystroke }: Call): boolean => keystroke?.run.pace === 'behind' && keystroke.sending === 'may leap'
+const catchesUp = ({ keystroke }: Call): boolean =>
+  keystroke?.run.pace === 'behind' && keystroke.sending === 'skippable'
 
 /** D45. @param ahead Gives the drafts in flight: 1 is the one just before `next`. */
 export function isWindowFull(next: Call, ahead: (distance: number) => Call | undefined): boolean {
@@ -37,8 +38,11 @@ export function isWindowFull(next: Call, ahead: (distance: number) => Call | und
   }
 }
 
-/** The drafts of a leap, if there is one. @param readyAt Gives each next draft that may be sent. */
-export function leapFrom(first: Call, readyAt: (position: number) => Call | undefined): Call[] {
+/**
+ * The drafts of which only the newest is sent. Empty if none can be skipped.
+ * @param readyAt Gives each next draft that may be sent.
+ */
+export function skippableFrom(first: Call, readyAt: (position: number) => Call | undefined): Call[] {
   // A late first attempt of an edit could run after the repeated ones, and double their text.
   if (!catchesUp(first) || first.texts.length > 0) return []
   const calls: Call[] = []
@@ -52,8 +56,12 @@ export function leapFrom(first: Call, readyAt: (position: number) => Call | unde
   return calls.length > 1 ? calls : []
 }
 
-/** As `DraftChannel.send`, for a leap. Nothing else may be in flight until it is answered. */
-export function sendLeap(channel: DraftChannel, batch: Batch, calls: readonly Call[]): Promise<Outcome | undefined>[] {
+/** As `DraftChannel.send`, for such drafts. Nothing else may be in flight until the answer. */
+export function sendNewest(
+  channel: DraftChannel,
+  batch: Batch,
+  calls: readonly Call[],
+): Promise<Outcome | undefined>[] {
   const [answer] = channel.send({ ...batch, deliveries: batch.deliveries.slice(-1) })
   const commit = answer!.then(outcome => {
     if (outcome !== undefined && 'version' in outcome) return outcome

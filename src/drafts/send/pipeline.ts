@@ -25,7 +25,7 @@ import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
-import { isWindowFull, leapFrom, sendLeap } from './field-window.ts'
+import { isWindowFull, skippableFrom, sendNewest } from './field-window.ts'
 import { gaveWay } from './full-room.ts'
 import type { ForeignRun } from './own-data.ts'
 
@@ -83,8 +83,8 @@ interface Flight {
   readonly draft: StoredDraft
   /** Consecutive batches have consecutive numbers. */
   readonly batch: number
-  /** Its batch is a leap (D46). */
-  readonly isLeap?: boolean
+  /** Only the newest draft of its batch was sent (D46). */
+  readonly isSkipping?: boolean
   answer: Answer
 }
 
@@ -99,7 +99,7 @@ export class Pipeline {
   private reached = 0
   /** `Outbox.attempted`, once `stored` resolves. */
   private note = { serial: 0, stored: Promise.resolve() }
-  /** Each recall sends a window again, so dependents wait after the first. */
+  /** Each recall sends a window again, so dependents then wait, until a text edit commits. */
   private hasRecalled = false
   /** Defined once `run` has begun. */
   private channel: DraftChannel | undefined
@@ -184,8 +184,8 @@ export class Pipeline {
         return void flights.push({ draft: queue[0]!, batch: 0, answer: { type: 'decided', outcome: first.refusal } })
       const isSingle = host.isProbing() || (queue.length > 1 && (await host.outbox.hasOlderUser?.()))
       const window = isSingle ? windowOfOne : channel.window
-      const leap = isSingle || channel.recall === undefined ? [] : this.nextLeap()
-      if (leap.length > 0) return this.send(channel, queue.slice(0, leap.length), leap)
+      const skippable = isSingle || channel.recall === undefined ? [] : this.nextSkippable()
+      if (skippable.length > 0) return this.send(channel, queue.slice(0, skippable.length), skippable)
       const drafts = this.hasRoom(window)
         ? this.nextBatch(window, channel.recall !== undefined && !this.hasRecalled)
         : []
@@ -199,7 +199,7 @@ export class Pipeline {
     const { flights } = this
     if (this.interruption !== undefined) return false
     if (flights.length === 0) return true
-    if (flights[0]!.isLeap) return false
+    if (flights[0]!.isSkipping) return false
     if (flights.at(-1)!.batch - flights[0]!.batch + 1 >= batches) return false
     return flights.every(({ answer: { type } }) => type === 'pending' || type === 'decided')
   }
@@ -236,13 +236,13 @@ export class Pipeline {
     return draft && this.host.life.state.drafts.get(draft.id)
   }
 
-  private nextLeap(): readonly Call[] {
+  private nextSkippable(): readonly Call[] {
     const { queue, flights, interruption } = this
     const first = this.callAt(0)
     if (first === undefined || flights.length > 0 || interruption || queue[0]!.serial <= this.reached) return []
     // Without a recall, the gate holds the dependents of a creator, which therefore runs.
     const statusOf = this.gate(false)
-    return leapFrom(first, at => (queue[at] && statusOf(queue[at]).type === 'ready' ? this.callAt(at) : undefined))
+    return skippableFrom(first, at => (queue[at] && statusOf(queue[at]).type === 'ready' ? this.callAt(at) : undefined))
   }
 
   /** The status of the first draft, unless that is in flight. */
@@ -269,7 +269,7 @@ export class Pipeline {
     return batch
   }
 
-  private send(channel: DraftChannel, drafts: readonly StoredDraft[], leap?: readonly Call[]): void {
+  private send(channel: DraftChannel, drafts: readonly StoredDraft[], skippable?: readonly Call[]): void {
     const { outbox, life } = this.host
     outbox.assertTurn?.()
     life.dispatch({ type: 'sent', drafts, attempted: this.reached })
@@ -288,11 +288,11 @@ export class Pipeline {
       note: () => this.noteUpTo(drafts.at(-1)!.serial),
       isInterrupted: () => this.interruption !== undefined,
     }
-    const isLeap = leap !== undefined
-    const answers = isLeap ? sendLeap(channel, batch, leap) : channel.send(batch)
+    const isSkipping = skippable !== undefined
+    const answers = isSkipping ? sendNewest(channel, batch, skippable) : channel.send(batch)
     assert(answers.length === drafts.length, 'a channel answers each draft')
     for (const [i, draft] of drafts.entries()) {
-      const flight: Flight = { draft, batch: (before?.batch ?? 0) + 1, isLeap, answer: { type: 'pending' } }
+      const flight: Flight = { draft, batch: (before?.batch ?? 0) + 1, isSkipping, answer: { type: 'pending' } }
       this.flights.push(flight)
       answers[i]!.then(
         outcome => this.onAnswer(flight, answerOf(outcome)),
@@ -354,6 +354,9 @@ export class Pipeline {
     // If one was executed, its effect has to replace its preview. A member's replica may be behind.
     if (decisions.some(({ outcome }) => 'cause' in outcome && isHarmonyError(outcome.cause, 'COMMIT_UNKNOWN')))
       await watermark.catchUp()
+    // Each key depends on the one before, and a round trip for each would never catch up.
+    if (decisions.some(({ outcome }, at) => 'version' in outcome && this.callAt(at)?.predecessors))
+      this.hasRecalled = false
     const dependents = await this.refuseDependents(channel, decisions)
     const writes = await Promise.allSettled(
       decisions.map(({ draft, outcome }) =>

@@ -115,7 +115,7 @@ describe.each([{ merge: false }, { merge: true }])('a field with merge: $merge',
   )
 })
 
-test('D46 after a refused leap, the last text that the rule allows is stored', () =>
+test('D46 if the newest draft is refused, the last text that the rule allows is stored', () =>
   play(
     async ({ open, stored, judged }) => {
       const outcomes = await outcomesOf(await (await open()).type(prefixesOf(long.slice(0, 70)), { keyMs: 5 }))
@@ -126,16 +126,16 @@ test('D46 after a refused leap, the last text that the rule allows is stored', (
     text => text.length <= 60,
   ))
 
-test('D46 after a crash, the drafts of a committed leap do not run', () =>
+test('D46 after a crash, the drafts that a commit has skipped do not run', () =>
   play(async ({ open, sleep, stored, judged }) => {
     const tab = await open()
     const { remove } = tab.outbox
-    const hasLeapt = () => [...judged].at(-1)!.length > judged.size
-    tab.outbox.remove = (...given) => (hasLeapt() ? tab.crash() : remove(...given))
+    const hasSkipped = () => [...judged].at(-1)!.length > judged.size
+    tab.outbox.remove = (...given) => (hasSkipped() ? tab.crash() : remove(...given))
     await tab.type(prefixesOf(long), { keyMs: 1 })
     await sleep(10_000)
-    const [before, leapt] = [judged.size, await stored()]
-    expect(leapt.length - before).toBe(63)
+    const [before, newest] = [judged.size, await stored()]
+    expect(newest.length - before).toBe(63)
     const next = await open()
     await sleep(20_000)
     expect([await stored(), next.pending(), judged.size]).toEqual([long, [], long.length - 63])
