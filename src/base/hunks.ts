@@ -32,17 +32,24 @@ const comparisonsPerHunk = 8
 /**
  * The common end is matched before the common start. Lists that differ too much give one
  * hunk, from their first difference to their last.
+ * @param slack So many items of the common start are matched with a later equal one, if possible.
  */
-export function hunksOf(base: readonly string[], side: readonly string[], budget = new DiffBudget()): Hunk[] {
+export function hunksOf(
+  base: readonly string[],
+  side: readonly string[],
+  budget = new DiffBudget(),
+  slack = 0,
+): Hunk[] {
   const shared = Math.min(base.length, side.length)
   let [head, tail] = [0, 0]
   while (tail < shared && base[base.length - 1 - tail] === side[side.length - 1 - tail]) tail++
   while (head + tail < shared && base[head] === side[head]) head++
   const whole = { start: head, end: base.length - tail, items: side.slice(head, side.length - tail) }
+  head = Math.max(0, head - slack)
   if (head + tail === shared) return base.length === side.length ? [] : [whole]
   if (budget.left === 0) return [whole]
   // Most changed items are on one side only. Without them, the diff has little to search.
-  const old = sharedPositions(base, head, whole.end, whole.items)
+  const old = sharedPositions(base, head, whole.end, side.slice(head, side.length - tail))
   const now = sharedPositions(
     side,
     head,

@@ -20,12 +20,19 @@ interface Region {
 }
 
 const contextWords = 2
+/**
+ * My new line lands below theirs, so of two equal lines the last is mine. Otherwise two typists
+ * who begin their lines alike would take each other's, and leave stray letters.
+ */
+const slackLines = 32
 const regionLengthMax = 32_768
 /** On a longer pattern, `indexOf` can take quadratic time. */
 const probeLengthMax = 32
 
 /** A longer text is split into lines only where both sides may have changed it. */
 const splitLengthMax = 8192
+/** Equal lines next to a change may belong to it, so these characters are split with it. */
+const marginLength = 512
 
 /** The cost of several merges together. It can stop a merge, and never changes a result. */
 export interface MergeMeter {
@@ -39,8 +46,10 @@ export interface MergeMeter {
 export function mergeText(from: string, to: string, stored: string, meter?: MergeMeter): string {
   if (stored === from) return to
   if (to === from) return stored
-  const lineBreak = to.includes('\r\n') ? '\r\n' : '\n'
-  if (from.length <= splitLengthMax) return mergeLines(from, to, stored, meter).join(lineBreak)
+  const texts = [from, to, stored]
+  // Only `linesOf` takes both kinds of line breaks for the same.
+  if (texts.every(text => text.length <= splitLengthMax) || texts.some(text => text.includes('\r')))
+    return mergeLines(from, to, stored, meter).join(to.includes('\r\n') ? '\r\n' : '\n')
   const [mine, theirs] = [unchangedLines(from, to), unchangedLines(from, stored)]
   const [upper, lower] = mine.head < theirs.head ? [mine, theirs] : [theirs, mine]
   if (upper.tail + lower.head > from.length)
@@ -48,7 +57,7 @@ export function mergeText(from: string, to: string, stored: string, meter?: Merg
   const tail = Math.min(mine.tail, theirs.tail)
   const middle = (text: string): string => text.slice(upper.head, text.length - tail)
   const lines = mergeLines(middle(from), middle(to), middle(stored), meter)
-  return from.slice(0, upper.head) + lines.join(lineBreak) + from.slice(from.length - tail)
+  return from.slice(0, upper.head) + lines.join('\n') + from.slice(from.length - tail)
 }
 
 /** The lengths of the common start up to a line break, and of the common end from one. */
@@ -60,7 +69,9 @@ function unchangedLines(from: string, text: string) {
   for (const step of [4096, 64, 1]) while (tail + step <= shared && last(from, step) === last(text, step)) tail += step
   for (const step of [4096, 64, 1])
     while (head + tail + step <= shared && from.slice(head, head + step) === text.slice(head, head + step)) head += step
-  const next = from.slice(from.length - tail).search(/\r?\n/)
+  head = Math.max(0, head - marginLength)
+  tail = Math.max(0, tail - marginLength)
+  const next = from.slice(from.length - tail).indexOf('\n')
   return { text, head: from.slice(0, head).lastIndexOf('\n') + 1, tail: next < 0 ? 0 : tail - next }
 }
 
@@ -77,7 +88,8 @@ function addSize(meter: MergeMeter, text: string): void {
 function mergeLines(from: string, to: string, stored: string, meter: MergeMeter | undefined): Lines {
   if (meter) for (const text of [from, to, stored]) addSize(meter, text)
   const [base, budget] = [linesOf(from), new DiffBudget()]
-  const regions = regionsOf(hunksOf(base, linesOf(stored), budget), hunksOf(base, linesOf(to), budget))
+  const hunksIn = (text: string) => hunksOf(base, linesOf(text), budget, slackLines)
+  const regions = regionsOf(hunksIn(stored), hunksIn(to))
   const merged = regions.map(({ start, end, hunks }): Hunk => {
     if (hunks.length === 1) return hunks[0]!
     const side = (isMine: boolean): Lines => {

@@ -7,6 +7,12 @@
 export const draftBase = { bytesMin: 2048, bytesMax: 128 * 1024, ms: 60_000 } as const
 
 /**
+ * A host with a lower `memoryBytes` offers no deltas. It cannot drop a base, so those of a few
+ * idle guests would keep all others out.
+ */
+export const deltaMemoryBytesMin = 1024 * draftBase.bytesMax
+
+/**
  * The bytes that a connection of this age may have had restored in all. Beyond that, a guest sends
  * whole drafts. Unlike a rate, this holds however the network delays and bunches the messages.
  */

@@ -10,6 +10,7 @@ import type { Data } from '../../core-ports/ports.ts'
 import { splitWatermark } from '../../drafts/send/executed-watermark.ts'
 import { ancestryFor } from '../protocol/ancestry.ts'
 import type { About, Answer } from '../protocol/answers.ts'
+import { deltaMemoryBytesMin } from '../protocol/draft-deltas.ts'
 import { errorAnswer, ForGuest, overLimit } from '../protocol/errors.ts'
 import { pipelinedType, windowBytes, writeWindowOf } from '../protocol/pipelining.ts'
 import {
@@ -187,7 +188,7 @@ export class SessionRequests {
       rights,
       busy: this.quota.busy,
     })
-    if (access === 'guest' && entrant.requested.compress)
+    if (access === 'guest' && entrant.requested.compress && limits.memoryBytes >= deltaMemoryBytesMin)
       this.deltas = new DeltaReceiver(host, limits.messageBytes, clock.now())
     if (access !== 'member' || !entrant.requested.compact) return
     this.transfers = new MemberTransfers(host, this.quota, {

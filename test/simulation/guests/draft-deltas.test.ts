@@ -10,6 +10,7 @@ import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
 import { DeltaSender } from '../../../src/sync/client/delta-sender.ts'
 import type { GuestCore } from '../../../src/sync/client/guest-core.ts'
 import { draftsOf } from '../../../src/sync/client/guest-drafts.ts'
+import { draftBase } from '../../../src/sync/protocol/draft-deltas.ts'
 import { decodeRequest, type UploadRequest } from '../../../src/sync/protocol/requests.ts'
 import { DeltaReceiver } from '../../../src/sync/server/delta-receiver.ts'
 import { ShapedLine } from '../shaped-line.ts'
@@ -46,6 +47,36 @@ it('a key in 20 kB costs a few hundred bytes, and a new connection starts afresh
     }
   })
   expect(world.reports).toEqual([])
+})
+
+it('guests who have saved long drafts do not fill a small memoryBytes', async () => {
+  const cluster = simulate('little memory')
+  const host = cluster.peer('host')
+  await host.open()
+  const world = new GuestWorld(cluster, 'little memory')
+  const { random } = cluster.world.process('page').platform
+  const mutators = { save: (tx: Transaction, text: string) => void tx.put('note', text) }
+  await cluster.run(async () => {
+    await world.serve(host, {
+      version: 1,
+      read: () => [['a']],
+      calls: mutators,
+      guests: { limits: { memoryBytes: 100_000 } },
+    })
+    const { db: reader } = await world.guest()
+    const { clock } = cluster.world.process('reader').platform
+    const startMs = clock.now()
+    for (let guests = 0; guests < 8; guests++) {
+      const { db } = await world.guest()
+      const { core } = db as unknown as { readonly core: GuestCore }
+      const outbox = await openFileOutbox(createMemoryDirectory(), random)
+      await openDrafts(db, { core, outbox, mutators, random, elsewhere: draftsOf(core) })
+      await (db as unknown as Database<NoNames, { save: string }>).mutate.save(hexEncode(noise(10_000))).committed
+      expect(await reader.get(['a', 1])).toBeUndefined()
+    }
+    // In simulated time: no draft has waited for a base to expire.
+    expect(clock.now() - startMs).toBeLessThan(draftBase.ms)
+  })
 })
 
 function ends(messageBytes = 2 ** 18) {

@@ -14,7 +14,13 @@ it.each([
   ['a line that I have deleted', 'a\nb\nc', 'a\nc', 'a\nb!\nc', 'a\nb!\nc'],
   ['an empty text', '', 'mine', 'theirs', 'theirs\nmine'],
   ['a text whose \\r a textarea has dropped', 'a\r\nb', 'A\nb', 'a\r\nB', 'A\nB'],
-])('changes of %s', (_, from, to, stored, result) => expect(mergeText(from, to, stored)).toBe(result))
+  ['such a text, above their new line', 'a\r\nb', 'A\nb', 'a\r\nnew\r\nb', 'A\nnew\nb'],
+  ['a line that both have begun alike', 'a\n-', 'a\n- mine', 'a\n-\n-\nb', 'a\n-\n- mine\nb'],
+  ['blank lines', 'a\n\n\nb', 'a\n\nmine\nb', 'a\ntheirs\n\nb', 'a\ntheirs\n\nmine\nb'],
+])('changes of %s, also at the end of a long text', (_, from, to, stored, result) => {
+  for (const start of ['', 'a long text\n'.repeat(800)])
+    expect(mergeText(start + from, start + to, start + stored)).toBe(start + result)
+})
 
 const blank = fc.constantFrom(' ', ' ', ' ', ' ', ' ', '  ', '\t', '\n', '\n\n')
 const edits = fc.array(fc.tuple(fc.nat(), fc.nat(3), fc.array(blank, { maxLength: 3 })), { maxLength: 4 })
@@ -43,7 +49,7 @@ function expectKeptWords(from: string, to: string, stored: string): void {
 
 describe('the laws', () => {
   const short = textsOf(Number.POSITIVE_INFINITY)
-  const long = short.map(three => three.map(text => `${'x'.repeat(9000)}\n${text}`) as typeof three)
+  const long = short.map(three => three.map(text => `${`${'x'.repeat(299)}\n`.repeat(30)}${text}`) as typeof three)
   const unique = fc.oneof(short, long)
   const any = fc.oneof(unique, textsOf(3))
   const holds = (texts: typeof any, law: (from: string, to: string, stored: string) => void) =>
