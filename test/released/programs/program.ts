@@ -10,7 +10,7 @@ import type { Manual } from '../../examples/markdown.ts'
 import { type current, load, thisBuild } from '../../node/any-build.ts'
 import { bundle } from '../../node/cli-kit.ts'
 import { Site } from '../board-site.ts'
-import { buildOf, type Entries, entriesOf, hostBuildOf, type VueBuild, vueBuildOf } from '../builds.ts'
+import { type Entries, entriesOf, type VueBuild, vueBuildOf } from '../builds.ts'
 import { readFixture } from '../fixture.ts'
 
 /** `harmonydb` and `harmonydb/host`. A program takes all that it calls from here. */
@@ -36,7 +36,7 @@ async function runOn<Result>(build: string, program: Program<Result>): Promise<R
   })
   const entries = async () => (build === thisBuild ? bundle() : entriesOf(build))
   const vue = () => (build === thisBuild ? import('../../../integrations/bindings/vue.ts') : vueBuildOf(build))
-  return program({ harmony: await packageOf(build), site, entries, vue })
+  return program({ harmony: await load(build), site, entries, vue })
 }
 
 export function testProgram(release: string, title: string, program: Program<void>): void {
