@@ -119,6 +119,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
     '$ harmonydb import prices.csv --key id --typed --decimal comma',
     '$ harmonydb import people.csv --collection people --rules rules.ts',
     '$ harmonydb import people.csv --collection people --key id --typed --type born=date',
+    '$ harmonydb import survey.csv --collection answers --key id --typed --null NA --pad-rows',
     '$ harmonydb scan --json | harmonydb import - --dir ./copy',
   ],
   backup: [

@@ -20,6 +20,10 @@ export interface RecordOptions {
   readonly typed: boolean
   readonly decimal?: DecimalMark | undefined
   readonly quotes: Quotes
+  /** CSV: the cells that mean no value. */
+  readonly null?: readonly string[] | undefined
+  /** CSV: a short row gets empty cells. Otherwise it is refused, because it may be truncated. */
+  readonly padRows?: boolean | undefined
   /** The encoding of a file without a byte-order mark. Default: UTF-8. */
   readonly encoding?: string | undefined
 }

@@ -19,6 +19,7 @@ import { type JsonSurvey, surveyOfFile, surveyOfPipe } from './json-survey.ts'
 import type { Line } from './lines.ts'
 import { asUtf8, textBytesMax, withHead } from './text-input.ts'
 import { type LastRow, noteTotal } from './total-row.ts'
+import { unwrapAdvice } from './wrapped-list.ts'
 
 const plainRecords: RecordOptions = { format: 'auto', keyFields: [], prefix: [], typed: false, quotes: 'auto' }
 /** `scan --json` prints the version, which a new entry cannot have. */
@@ -106,11 +107,20 @@ async function* documentsFor(
     yield {
       number: line.number,
       bytes: text.length,
-      record: value.ok ? destination.ofJson(value.value, line.number, text, times) : value,
+      record: value.ok
+        ? destination
+            .ofJson(value.value, line.number, text, times)
+            .then(record => advised(record, value.value, destination))
+        : value,
     }
     last = { number: line.number, cells: value.ok ? Object.values(value.value ?? {}) : [] }
   }
   noteTotal(last, note)
+}
+
+function advised(record: Result<ImportedRecord>, given: unknown, { key }: Destination): Result<ImportedRecord> {
+  if (record.ok || Object.hasOwn(given ?? {}, key)) return record
+  return invalidValue(record.error.message + unwrapAdvice(given))
 }
 
 function ofDocument(line: Line, options: RecordOptions, onOther: (name: string) => void): Input | undefined {
@@ -135,10 +145,13 @@ export function parseRecord(
   if (keyFields.length === 0 && Object.hasOwn(fields, 'collection') && Object.hasOwn(fields, 'document'))
     return invalidValue('the record is a document of a collection; store the file with `harmonydb restore`')
   if (keyFields.length === 0 && !(Object.hasOwn(fields, 'key') && Object.hasOwn(fields, 'value')))
-    return invalidValue('the record has no "key" and "value"; name the field that is its key, as in --key id')
+    return invalidValue(
+      `the record has no "key" and "value"; name the field that is its key, as in --key id${unwrapAdvice(fields)}`,
+    )
   const { space, key, value } = fields as { readonly space?: unknown; readonly key: unknown; readonly value: unknown }
   const missing = keyFields.find(name => !Object.hasOwn(fields, name))
-  if (missing !== undefined) return invalidKey(`the record has no field ${JSON.stringify(missing)}`)
+  if (missing !== undefined)
+    return invalidKey(`the record has no field ${JSON.stringify(missing)}${unwrapAdvice(fields)}`)
   const chosen = keyFields.map(name => (fields as Record<string, unknown>)[name])
   const decodedKey = keyFromJson(keyFields.length === 0 ? key : chosen)
   if (!decodedKey.ok) return decodedKey

@@ -188,6 +188,8 @@ export function createProgram(
         .choices(['auto', 'on', 'off'])
         .default('auto'),
     )
+    .option('--null <text>', 'CSV: a cell with this text, such as NA, has no value; repeat it for more texts', repeated)
+    .option('--pad-rows', 'CSV: add empty cells to a row that is shorter than the header; otherwise it is refused')
     .option('--encoding <name>', 'of a file that is neither UTF-8 nor UTF-16, such as windows-1252', encoding)
     .option(
       '--type <column=type>',

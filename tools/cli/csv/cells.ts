@@ -5,7 +5,7 @@
  */
 import { invalidValue, parseJson, parseValue, valueFromJson } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
-import { type Census, isCode, isLetterCode, isNull } from './census.ts'
+import { type Census, isCode, isLetterCode, isNull, mayBeCode } from './census.ts'
 import {
   bare,
   type DecimalMark,
@@ -164,7 +164,7 @@ export class ColumnReader {
   noteNotation(text: string, stored: unknown, line: number): void {
     const cell = plain(text)
     const isSpelled = this.numbers.by !== 'option' && Number.isNaN(Number(cell)) && resemblesNumber(cell)
-    const mayBeName = withZero(cell) !== cell || (this.hasLetterCodes && isLetterCode(cell))
+    const mayBeName = withZero(cell) !== cell || mayBeCode(cell) || (this.hasLetterCodes && isLetterCode(cell))
     if (!isSpelled && !mayBeName) return
     const fix = `if it is text, add --type ${this.name.slice(0, -1)}=string"`
     this.once(line, isSpelled ? 'read' : 'name', `${cell} in ${this.name} is read as ${stored}; ${fix}`)

@@ -8,6 +8,8 @@ export const isJson = (text: string): boolean => /^\s*[[{]/.test(text)
 export const isNull = (text: string): boolean => /^\s*(?:null|NULL|\\N)\s*$/.test(text)
 /** A postal code or a telephone number, whose beginning a number would lose. */
 export const isCode = (text: string): boolean => /^(?:0\d[\d\s]*|\+[\d\s]{7,})$/.test(plain(text))
+/** `005.10` may be a shelf mark, but `09.50` is a price. So it is a number, with a note. */
+export const mayBeCode = (text: string): boolean => /^[+-]?0\d/.test(plain(text)) && !isCode(text)
 /** An article number such as 12E3. Programs print an exponent with a sign, or after a fraction. */
 export const isLetterCode = (text: string): boolean => /^\d+e\d+$/i.test(plain(text))
 

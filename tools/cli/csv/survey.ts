@@ -2,9 +2,11 @@
  * Reads a whole CSV file before any row is stored, so that the place of a row changes nothing. It
  * finds out what the columns have, and whether quotation marks enclose cells.
  */
+import type { RecordOptions } from '../import-input.ts'
 import { textBytesMax } from '../text-input.ts'
 import { Census } from './census.ts'
 import { isBlank, type Layout, mayBeRows, type Quotes, repeatsHeader } from './layout.ts'
+import { padded, withNullMark } from './missing-cells.ts'
 import { type Cells, type CsvRecord, type Dialect, RecordReader } from './records.ts'
 
 export interface Survey {
@@ -16,15 +18,19 @@ export interface Survey {
 export const mayBeUnquoted = ({ dialect, isHeaderQuoted }: Layout, quotes: Quotes): boolean =>
   quotes === 'auto' && dialect.separator === '\t' && !isHeaderQuoted
 
-export async function surveyOf(text: () => AsyncIterable<Uint8Array>, layout: Layout, quotes: Quotes): Promise<Survey> {
-  const given = await surveyWith(text(), layout)
+export async function surveyOf(
+  text: () => AsyncIterable<Uint8Array>,
+  layout: Layout,
+  options: RecordOptions,
+): Promise<Survey> {
+  const given = await surveyWith(text(), layout, options)
   const doubts = given.misfits + given.oddQuotes
-  if (doubts === 0 || !mayBeUnquoted(layout, quotes)) return given
-  const plain = await surveyWith(text(), { ...layout, dialect: { ...layout.dialect, quotes: false } })
+  if (doubts === 0 || !mayBeUnquoted(layout, options.quotes)) return given
+  const plain = await surveyWith(text(), { ...layout, dialect: { ...layout.dialect, quotes: false } }, options)
   return plain.misfits + given.doubledQuotes < doubts ? plain : given
 }
 
-async function surveyWith(text: AsyncIterable<Uint8Array>, { dialect, header, names }: Layout) {
+async function surveyWith(text: AsyncIterable<Uint8Array>, { dialect, header, names }: Layout, options: RecordOptions) {
   const survey = { dialect, columns: names.map(() => new Census()), misfits: 0, oddQuotes: 0, doubledQuotes: 0 }
   const width = names.findLastIndex(name => name !== '') + 1
   for await (const records of blocksOf(text, dialect))
@@ -33,11 +39,11 @@ async function surveyWith(text: AsyncIterable<Uint8Array>, { dialect, header, na
       if ('problem' in row || row.cells.length !== names.length) survey.misfits++
       else if (hasBareQuote(row) || mayBeRows(row, dialect.separator)) survey.oddQuotes++
       if ('problem' in row || repeatsHeader(row, names)) continue
-      const { cells } = row
+      const cells = padded(row.cells, width, options)
       if (cells.some(cell => cell.includes('"')) && !hasBareQuote(row)) survey.doubledQuotes++
       // The cells of a row that is too short or too long may be in the wrong columns.
       if (cells.length < width || cells.some((cell, at) => at >= width && cell.trim() !== '')) continue
-      for (let at = 0; at < width; at++) survey.columns[at]!.add(cells[at]!)
+      for (let at = 0; at < width; at++) survey.columns[at]!.add(withNullMark(cells[at]!, options))
     }
   return survey
 }

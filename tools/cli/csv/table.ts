@@ -21,6 +21,7 @@ import {
   namesOf,
   repeatsHeader,
 } from './layout.ts'
+import { isNamedNull, padded } from './missing-cells.ts'
 import type { Cells, CsvRecord } from './records.ts'
 import { blocksOf, mayBeUnquoted, type Survey, surveyOf } from './survey.ts'
 
@@ -45,7 +46,7 @@ export async function* inputsOfTable(
   const spool = new Spool()
   try {
     if (again === undefined) await spool.fill(all)
-    const survey = await surveyOf(() => (again ? withoutMark(again()) : spool.read()), layout, quotes)
+    const survey = await surveyOf(() => (again ? withoutMark(again()) : spool.read()), layout, options)
     yield* inputsOf(again ? all : spool.read(), { ...layout, ...survey }, options, note, destination)
   } finally {
     await Promise.all([spool.close(), chunks.return(undefined)])
@@ -123,7 +124,7 @@ class Table {
   private readonly columns: readonly ColumnReader[]
   /** Undefined for a column that the header lacks. */
   private readonly keyColumns: readonly (number | undefined)[]
-  private hasDoubtedQuotes = false
+  private readonly noted = new Set<string>()
 
   constructor(
     header: Cells,
@@ -160,7 +161,8 @@ class Table {
 
   recordOf(row: Cells): Result<ImportedRecord> | ReturnType<RowReader> {
     const { names, keyColumns, options } = this
-    const { cells } = row
+    const width = names.findLastIndex(name => name !== '') + 1
+    const cells = padded(row.cells, width, options)
     const missing = keyColumns.indexOf(undefined)
     if (missing >= 0) {
       const has = `the header (line ${this.header}) has: ${names.filter(name => name !== '').join(', ')}`
@@ -170,23 +172,38 @@ class Table {
     }
     const surplus = cells.findIndex((cell, at) => cell.trim() !== '' && (names[at] ?? '') === '')
     if (surplus >= 0) return invalidValue(`column ${surplus + 1} has no name in the header (line ${this.header})`)
-    if (cells.length <= names.findLastIndex(name => name !== ''))
-      return invalidValue(`the row has ${cells.length} cells, and the header (line ${this.header}) has ${names.length}`)
-    if (!this.hasDoubtedQuotes && options.quotes === 'auto' && mayBeRows(row, this.layout.dialect.separator)) {
-      this.hasDoubtedQuotes = true
-      this.note(row.number, 'a quoted cell joins this line with the next; if they are rows, add --quotes off')
-    }
+    if (cells.length < width)
+      return invalidValue(
+        `the row has ${cells.length} cells, and the header (line ${this.header}) has ${names.length}; if the file leaves out empty cells at the end of a row, add --pad-rows`,
+      )
+    if (cells !== row.cells)
+      this.noteOnce(
+        row,
+        row.cells.length === 1
+          ? 'a line with a single cell is read as a row; check that it is no footer'
+          : 'short rows get empty cells at their end, from this one on',
+      )
+    if (options.quotes === 'auto' && mayBeRows(row, this.layout.dialect.separator))
+      this.noteOnce(row, 'a quoted cell joins this line with the next; if they are rows, add --quotes off')
     if (this.documents?.ok) return this.documents.value(cells, row.number)
-    return options.keyFields.length === 0 ? this.pairOf(row) : this.wholeRowOf(row)
+    const nullKey = keyColumns.slice(0, options.keyFields.length || 1).find(at => isNamedNull(cells[at!]!, options))
+    if (nullKey !== undefined) return invalidKey(`the column ${JSON.stringify(names[nullKey])} has no value, by --null`)
+    return options.keyFields.length === 0 ? this.pairOf(cells, row.number) : this.wholeRowOf(cells, row.number)
+  }
+
+  private noteOnce({ number }: Cells, text: string): void {
+    if (!this.noted.has(text)) this.note(number, text)
+    this.noted.add(text)
   }
 
   /** The columns "key" and "value" are read as the arguments of `put`. */
-  private pairOf({ cells, number }: Cells): Result<ImportedRecord> {
+  private pairOf(cells: readonly string[], number: number): Result<ImportedRecord> {
     const [keyAt, valueAt] = this.keyColumns as [number, number]
     const isCode = this.options.typed && isLetterCode(cells[keyAt]!)
     const key = parseKey(isCode ? JSON.stringify([cells[keyAt]!.trim()]) : cells[keyAt]!)
     if (!key.ok) return key
-    const [column, cell] = [this.columns[valueAt]!, cells[valueAt]!]
+    const column = this.columns[valueAt]!
+    const cell = isNamedNull(cells[valueAt]!, this.options) ? 'null' : cells[valueAt]!
     const value =
       this.options.typed && !/^\s*[{["]/.test(cell)
         ? column.typed(cell, number)
@@ -196,10 +213,14 @@ class Table {
     return { ok: true, value: { key: [...this.options.prefix, ...(key.value as KeyPart[])], value: value.value } }
   }
 
-  private wholeRowOf({ cells, number }: Cells): Result<ImportedRecord> {
+  private wholeRowOf(cells: readonly string[], number: number): Result<ImportedRecord> {
     const { names, options } = this
     const values: unknown[] = []
     for (const [at, column] of this.columns.entries()) {
+      if (isNamedNull(cells[at] ?? '', options)) {
+        values.push(null)
+        continue
+      }
       const value = options.typed && names[at] !== '' ? column.typed(cells[at]!, number) : undefined
       if (value?.ok === false) return value
       values.push(value === undefined ? cells[at] : value.value)
@@ -214,7 +235,7 @@ class Table {
       key.push(values[at] as KeyPart)
     }
     const lacksNumber = (at: number): boolean =>
-      options.typed && this.columns[at]!.hasNumbers && cells[at]!.trim() === ''
+      options.typed && values[at] !== null && this.columns[at]!.hasNumbers && cells[at]!.trim() === ''
     const fields = names.flatMap((name, at) => (name === '' || lacksNumber(at) ? [] : [[name, values[at]] as const]))
     return { ok: true, value: { key, value: Object.fromEntries(fields) } }
   }

@@ -12,6 +12,7 @@ import type { Result } from '../../../src/platform.ts'
 import { ColumnReader } from '../csv/cells.ts'
 import { Census } from '../csv/census.ts'
 import { columnOf } from '../csv/layout.ts'
+import { withNullMark } from '../csv/missing-cells.ts'
 import { type TimeCensus, TimeColumn } from '../csv/time-census.ts'
 import { type CollectionOption, chosenIn } from '../document-commands.ts'
 import { usage } from '../exit-status.ts'
@@ -148,9 +149,11 @@ export async function destinationIn(
     const mayStayText = doubt && !isFixed && (doubted !== undefined || census.hasLetterCodes)
     const column = { reader, type, isFixed, isInferred: given === undefined, mark: ownMark?.mark }
     const timesAt = (path: Path) => census.times.at(path.slice(1))
+    // A column of `--type string` keeps its null marks, each as it is written.
+    const cellOf = (text: string): string => (given === 'string' ? text : withNullMark(text, options))
     return {
       fieldOf: (text: string, line: number): Field =>
-        fieldAt([name], { value: text, isCell: true }, column, readingOf(line, timesAt)),
+        fieldAt([name], { value: cellOf(text), isCell: true }, column, readingOf(line, timesAt)),
       onStored(text: string, stored: unknown, line: number): void {
         reader.noteNullMark(stored, line)
         if (mayStayText && stored === text) reader.once(line, 'column', asText)

@@ -12,6 +12,7 @@ import { listed } from '../../../src/collections/schema/validation.ts'
 import { invalidValue } from '../../../src/index.ts'
 import type { Result } from '../../../src/platform.ts'
 import { isNull } from '../csv/census.ts'
+import { nullAdvice } from '../csv/missing-cells.ts'
 import { isOddTime } from '../csv/time-census.ts'
 import { fieldTypes } from '../import-input.ts'
 import { type Field, isBlank, isNo, nameOf, typeOf } from './fields.ts'
@@ -29,6 +30,8 @@ type Step = string | number
 
 /** A complete message names its field. */
 type Refusal = Issue & { readonly isComplete?: true }
+
+const adviceFor = ({ isCell, text }: Field): string => (isCell ? nullAdvice(text) : '')
 
 /** A field with its present meaning, and the fields within that. */
 class Choice {
@@ -94,8 +97,10 @@ class Choice {
     if (isCell && isBlank(text)) return `${first} (the cell is empty)`
     if (isCell && isNull(text))
       return `${first} (the cell is a null mark; if it is text, add --type "${nameOf(path)}=string")`
-    if (first === second) return first
-    return isCell ? `${second} (read in another way, ${first})` : `${first} (read in another way, ${second})`
+    if (first === second) return first + adviceFor(this.field)
+    return isCell
+      ? `${second} (read in another way, ${first})${adviceFor(this.field)}`
+      : `${first} (read in another way, ${second})`
   }
 
   /** Returns the failure of a part that has no meaning. */
@@ -191,7 +196,7 @@ class Losses {
       const to = isShaped && isRecord(value) ? undefined : await trials.conversion(field.isCell ? made : undefined)
       if (to !== undefined) {
         const meant = (to.type === 'date' ? field.asTime() : undefined) ?? field.as(to.type)
-        if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}`
+        if (!meant.ok) return `${field.path.join('.')}: ${meant.error.message}${adviceFor(field)}`
         const text = to.type === 'date' ? new Date(meant.value as Date | number).toJSON() : String(meant.value)
         return void this.coerced.set(choice, to.takesText ? text : meant.value)
       }
