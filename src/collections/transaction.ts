@@ -412,13 +412,13 @@ function targetOf(
     const changes = ops.map((op, i) => {
       if (i < entriesFrom) return { op, isChange: true }
       // The host computes the entries itself. Here only the transaction's reads need them.
-      if (goesToHost) return { op, isChange: false }
+      if (goesToHost) return { op, isEntry: true, isChange: false }
       if (formerOwner(i) !== null && added.length > 0) {
         for (const entry of added) remember(entry, null)
         added = []
       }
       const known = before.get(op.key)
-      return { op, isChange: known === undefined || !isSame(known, op.type === 'put' ? op.value : null) }
+      return { op, isEntry: true, isChange: known === undefined || !isSame(known, op.type === 'put' ? op.value : null) }
     })
     access.write(changes, additions)
     noteLast = () => {
@@ -437,6 +437,7 @@ function targetOf(
     assertWaiting: () => access.assertWritable(),
     hasWaited: () => access.assertWritable(),
     looksFirst: true,
+    onPlanned: keys => access.limits?.plan(keys),
     look: keys => access.look(keys, ahead.fetched),
     lookAt: async (from, to) => ({ keys: keysOf(await access.lookAt(from, to, 2)), check: undefined }),
     write: planned =>

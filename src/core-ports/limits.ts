@@ -10,9 +10,14 @@ export const valueBytesMax = 16 * 1024 * 1024
 export const getManyKeysMax = 10_000
 /**
  * The maximum number of operations in a batch or transaction, and of the keys and ranges that a
- * transaction reads.
+ * transaction reads. The index entries that it writes do not count.
  */
 export const batchOpsMax = 10_000
+/**
+ * The keys of a commit, with its index entries. A commit blocks the other rooms of its host. With
+ * its reads, it must also fit `lockedKeysMax`, because a transaction across spaces is prepared.
+ */
+export const commitKeysMax = 50_000
 /**
  * The maximum size of the encoded keys and values of a batch or transaction. The largest single
  * write fits.

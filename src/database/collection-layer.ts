@@ -16,7 +16,7 @@ import type { LiveCall, LiveResult, OpenLive } from './live-result.ts'
 import type { ReadSource } from './reader.ts'
 import type { RequireLevel } from './require-level.ts'
 import type { AuthorCheck, TransactionDefaults } from './transaction/defaults.ts'
-import type { OwnChange } from './transaction/own-writes.ts'
+import type { OwnChange, OwnWrites } from './transaction/own-writes.ts'
 import type { ReadAhead } from './transaction/read-ahead.ts'
 
 /** What stored documents have to agree with, for an app to read them. */
@@ -236,6 +236,8 @@ export interface TransactionAccess {
   assertWritable(): void
   /** Call it before a write in a format above level 1. @throws As `Levels.requireLevel`. */
   requireLevel(level: number): Promise<void>
+  /** Undefined where nothing is committed. */
+  readonly limits?: Pick<OwnWrites, 'keepSmall' | 'plan'>
   /** @throws TOO_LARGE, without writing any of them. */
   write(changes: readonly OwnChange[], additions?: readonly Addition[]): void
 }

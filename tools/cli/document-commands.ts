@@ -1,6 +1,7 @@
 /** `get`, `scan`, `put` and `delete` with `--collection`: the same commands for documents. */
 import { typeWarningOf } from '../../integrations/devtools/source/other-types.ts'
 import { unwrap } from '../../src/base/errors.ts'
+import { batchOpsMax } from '../../src/core-ports/limits.ts'
 import {
   type Collection,
   type Database,
@@ -56,7 +57,7 @@ export async function chosenIn(
   const isNew =
     keyOfNew !== undefined && options.rules === undefined && !catalog.collections.some(one => one.name === name)
   const declared = isNew ? { [name]: { schema: anything, key: keyOfNew } } : ofRules
-  const { db, opened } = withCollections(plain, catalog, declared)
+  const { db, opened } = withCollections(plain, catalog, declared, batchOpsMax)
   const space = dataOf(db, options)
   const names = Object.keys(space.collections)
   if (!names.includes(name)) {

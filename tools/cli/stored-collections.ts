@@ -47,12 +47,14 @@ export async function catalogOf(space: KeySpace, options: ReadOptions): Promise<
 /**
  * Another handle of the database, with the collections of this catalog and the declared ones. It
  * needs no closing of its own.
+ * @param keysMax As in `Definition`.
  * @throws VERSION_MISMATCH
  */
 export function withCollections(
   plain: KeySpace,
   catalog: Catalog,
   declared: CollectionDefinitions,
+  keysMax?: number,
 ): WithCollections & { readonly opened: readonly Definition[] } {
   const ofRules = definitionsOf(declared)
   for (const { name, version } of catalog.collections) {
@@ -77,8 +79,12 @@ export function withCollections(
   const definitions = definitionsOf(given).map((definition): Definition => {
     const stored = others.find(({ name }) => name === definition.name)
     if (stored !== undefined)
-      return { ...definition, readTotals: totalsIn(stored), advice: withoutRules, lacksCode: true }
-    return { ...definition, readTotals: ofRules.find(({ name }) => name === definition.name)?.declaredTotals ?? [] }
+      return { ...definition, keysMax, readTotals: totalsIn(stored), advice: withoutRules, lacksCode: true }
+    return {
+      ...definition,
+      keysMax,
+      readTotals: ofRules.find(({ name }) => name === definition.name)?.declaredTotals ?? [],
+    }
   })
   const { database } = spaceRefOf(plain)
   const { layers } = insideOf(plain)

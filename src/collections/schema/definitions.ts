@@ -35,6 +35,8 @@ export interface Definition extends Versions {
   readonly isOfGuest?: boolean
   /** Paces a write of many documents. See `sliced`. */
   readonly sliced?: (total: number) => () => Promise<void> | undefined
+  /** Lowers `commitKeysMax` for a write of many documents, so that an import splits its batch. */
+  readonly keysMax?: number | undefined
   /** Only in previews. */
   readonly hasLoaded?: Data['hasLoaded']
   /**

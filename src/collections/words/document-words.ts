@@ -3,7 +3,7 @@ import { HarmonyError } from '../../base/errors.ts'
 import { isArray, shown } from '../../core-ports/options.ts'
 import { loadedTextRules } from './loaded.ts'
 
-/** Different words. A write that replaces all of them must stay below 10,000 operations. */
+/** Different words. A write that replaces all of them fits into a batch of 10,000 keys. */
 export const wordsMax = 4000
 
 interface Split {

@@ -61,7 +61,11 @@ async function allInOrder(made: readonly Soon<Edit>[]): Promise<readonly Edit[]>
 }
 
 export const tooManyKeys = (kind: ManyEdits['kind']): HarmonyError =>
-  tooMany(`a call of ${kind} writes or reads`, batchOpsMax, 'keys, one for each document and each index entry')
+  tooMany(
+    `a call of ${kind} writes or reads`,
+    batchOpsMax,
+    'keys, one for each document, total, unique value and referred document',
+  )
 
 const aboutDocument: readonly ErrorCode[] = [
   'VALIDATION',

@@ -8,7 +8,7 @@ import { KeyMap } from '../../base/key-map.ts'
 import { batchBytesMax, batchOpsMax } from '../../core-ports/limits.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import { tooMany } from '../../database/reader.ts'
-import { bytesOf } from '../../database/transaction/own-writes.ts'
+import { bytesOf, tooManyEntries } from '../../database/transaction/own-writes.ts'
 import { type Addition, append } from '../../raft-group/additions/addition.ts'
 import type { WriteCheck } from '../../raft-group/state-machine/command.ts'
 import type { KnownCatalog } from '../format/known-catalog.ts'
@@ -32,6 +32,7 @@ export class ManyPlan {
   readonly unseen: Uint8Array[] = []
   readonly repeatsIds: boolean
   private readonly kind: ManyEdits['kind']
+  private readonly keysMax: number
   private readonly read: KeyMap<SeenEntry>
   private readonly entries: CoreOp[] = []
   /** For each index entry: its owner before the write, or null. */
@@ -48,7 +49,8 @@ export class ManyPlan {
   private first: Planned | undefined
   private bytes = 0
 
-  constructor({ kind, ids, edits }: ManyEdits, known: KnownCatalog, read: KeyMap<SeenEntry>) {
+  constructor({ kind, ids, edits }: ManyEdits, known: KnownCatalog, read: KeyMap<SeenEntry>, keysMax: number) {
+    this.keysMax = keysMax
     this.kind = kind
     this.repeatsIds = ids.size < edits.length
     this.known = known
@@ -148,10 +150,14 @@ export class ManyPlan {
     return changed?.list[changed.position]
   }
 
+  get keys(): number {
+    return this.entries.length + this.others.length + this.additions.size
+  }
+
   private assertFits(): void {
-    const { entries, others, checks, additions } = this
-    if (Math.max(entries.length + others.length + additions.size, checks.length) > batchOpsMax)
-      throw tooManyKeys(this.kind)
+    const { others, checks, additions } = this
+    if (Math.max(others.length + additions.size, checks.length) > batchOpsMax) throw tooManyKeys(this.kind)
+    if (this.keys > this.keysMax) throw tooManyEntries(`a call of ${this.kind} writes`, this.keysMax)
     if (this.bytes > batchBytesMax) throw tooMany(`a call of ${this.kind} writes`, batchBytesMax, 'bytes')
   }
 

@@ -12,7 +12,7 @@ import { KeyMap } from '../../base/key-map.ts'
 import { importRow } from '../../core-ports/backup-rows.ts'
 import { filled } from '../../core-ports/encoding/blobs.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
-import { batchOpsMax } from '../../core-ports/limits.ts'
+import { batchOpsMax, commitKeysMax } from '../../core-ports/limits.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { collectionIn, type StoredIndex } from '../format/catalog.ts'
 import { type KnownCatalog, readWithCatalog } from '../format/known-catalog.ts'
@@ -123,7 +123,7 @@ export class ManyWrite {
   private async decided(attempt: Attempt): Promise<Decided> {
     for (let unseen: readonly Uint8Array[] = []; ; ) {
       const state = await this.read(attempt, unseen)
-      const plan = new ManyPlan(this.many, state.known, state.rows)
+      const plan = new ManyPlan(this.many, state.known, state.rows, this.definition.keysMax ?? commitKeysMax)
       try {
         const decided = await this.planned(attempt, state, plan)
         if (plan.unseen.length === 0) return decided
@@ -198,6 +198,7 @@ export class ManyWrite {
         collection = planned.collection
         isPlain ??= plan.isPlain(definition)
       }
+      target.onPlanned?.(plan.keys)
     }
     for (const [position, check] of deferred)
       await check()?.catch(error => Promise.reject(atPosition(error, position, this.many.named)))

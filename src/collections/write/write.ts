@@ -49,6 +49,8 @@ export interface WriteTarget extends RangeTarget {
   look(keys: readonly Uint8Array[]): Soon<PackedEntries>
   /** Returns the version, or undefined if one of the conditions does not hold any more. */
   write(planned: PlannedWrite, ranges: readonly RangeCheck[]): Soon<string | undefined>
+  /** Reports the keys that a write of many documents has so far. @throws TOO_LARGE */
+  onPlanned?(keys: number): void
   /** Reads a key from memory, possibly outdated. Undefined: not in memory. */
   peek?(key: Uint8Array): PackedEntries | undefined
   /** Returns `look` for a member's replica, which may be outdated. Undefined: there is none. */

@@ -1,11 +1,12 @@
 /** The uncommitted writes of a transaction: the last one for each key, encoded, and additions. */
 
 import { compareBytes } from '../../base/bytes.ts'
+import { HarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
 import { AdditionError } from '../../core-ports/addition-error.ts'
 import { hasBlob } from '../../core-ports/encoding/blobs.ts'
-import { batchBytesMax, batchOpsMax } from '../../core-ports/limits.ts'
+import { batchBytesMax, batchOpsMax, commitKeysMax } from '../../core-ports/limits.ts'
 import type { CoreOp } from '../../core-ports/ports.ts'
 import { type Addition, append, type KeyAdditions, numberAfter } from '../../raft-group/additions/addition.ts'
 import { opAfter } from '../additions.ts'
@@ -18,6 +19,8 @@ export interface OwnChange {
    * commit leaves it out.
    */
   readonly isChange: boolean
+  /** An index entry does not count towards `batchOpsMax`. */
+  readonly isEntry?: boolean
 }
 
 /** The writes of one moment, in key order. */
@@ -67,7 +70,23 @@ export class OwnWrites {
   /** Undefined until needed, and after each change. */
   private present: WritesThen | undefined
   /** Positions in `byKey`, in the order of their keys. Undefined until needed. */
-  private order: number[] | undefined
+  private order: readonly number[] | undefined
+  /** The positions of index entries in `byKey`. Undefined until there is one. */
+  private entries: number[] | undefined
+  private keysMax = commitKeysMax
+  /** The keys of the largest write that was planned, even if it has not arrived here. */
+  plannedKeys = 0
+
+  /** Counts index entries towards `batchOpsMax`, for a job that splits its batches on TOO_LARGE. */
+  keepSmall(): void {
+    this.keysMax = batchOpsMax
+  }
+
+  /** Refuses a write of so many keys before its plan is complete. @throws TOO_LARGE */
+  plan(keys: number): void {
+    this.plannedKeys = Math.max(this.plannedKeys, keys)
+    if (keys > this.keysMax) throw tooManyEntries('a transaction writes', this.keysMax)
+  }
 
   get size(): number {
     return this.byKey.size + this.addedCount
@@ -122,11 +141,17 @@ export class OwnWrites {
     return this.byKey.values.filter(({ key }) => unchanged.get(key) !== true)
   }
 
+  /** `ops` without index entries. */
+  get plainOps(): readonly CoreOp[] {
+    const entries = new Set(this.entries)
+    return this.byKey.values.filter((_, at) => !entries.has(at))
+  }
+
   /** @throws TOO_LARGE, without changing anything. */
   set(op: CoreOp): void {
     const known = this.byKey.get(op.key)
     const bytes = this.bytes + growth(op, known)
-    assertRoom(this.size + (known === undefined ? 1 : 0), bytes)
+    this.assertRoom(this.size + (known === undefined ? 1 : 0), 0, bytes)
     this.keep(op, true)
     this.bytes = bytes
   }
@@ -139,20 +164,36 @@ export class OwnWrites {
   setAll(changes: readonly OwnChange[], additions: readonly Addition[] = []): void {
     let { bytes } = this
     let keys = this.size
+    let newEntries = 0
     for (const { key, total } of additions) {
       if (this.byKey.get(key) !== undefined || (total !== undefined && this.added?.get(key) !== undefined)) continue
       bytes += key.length
       keys++
     }
-    for (const { op } of changes) {
+    for (const { op, isEntry } of changes) {
       const known = this.byKey.get(op.key)
       bytes += growth(op, known)
-      if (known === undefined) keys++
+      if (known !== undefined) continue
+      keys++
+      if (isEntry) newEntries++
     }
-    assertRoom(keys, bytes)
+    this.assertRoom(keys, newEntries, bytes)
     for (const addition of additions) this.keepAddition(addition)
-    for (const { op, isChange } of changes) this.keep(op, isChange)
+    if (newEntries > 0) this.entries ??= []
+    for (const { op, isChange, isEntry } of changes) {
+      const position = this.byKey.size
+      this.keep(op, isChange)
+      if (isEntry && this.byKey.size > position) this.entries!.push(position)
+    }
     this.bytes = bytes
+  }
+
+  /** @throws TOO_LARGE */
+  private assertRoom(keys: number, newEntries: number, bytes: number): void {
+    const who = 'a transaction writes'
+    if (bytes > batchBytesMax) throw tooMany(who, batchBytesMax, 'bytes of keys and values')
+    if (keys - newEntries - (this.entries?.length ?? 0) > batchOpsMax) throw tooMany(who, batchOpsMax, 'keys')
+    if (keys > this.keysMax) throw tooManyEntries(who, this.keysMax)
   }
 
   private keep(op: CoreOp, isChange: boolean): void {
@@ -178,16 +219,21 @@ export class OwnWrites {
     return this.present
   }
 
-  /** Sorts only the new keys, because a transaction may scan after each of its writes. */
+  /** Merges the new keys in, because a transaction may scan after each of its writes. */
   private sorted(): CoreOp[] {
     const ops = this.byKey.values
     const compare = (a: number, b: number): number => compareBytes(ops[a]!.key, ops[b]!.key)
-    this.order ??= [...ops.keys()].sort(compare)
-    const { order } = this
-    for (let next = order.length; next < ops.length; next++) {
-      const place = partitionPoint(order, one => compare(one, next) < 0)
-      order.splice(place, 0, next)
+    const before = this.order ?? []
+    const added = Array.from({ length: ops.length - before.length }, (_, i) => before.length + i).sort(compare)
+    const order: number[] = []
+    let taken = 0
+    for (const next of added) {
+      const place = partitionPoint(before, one => compare(one, next) < 0)
+      while (taken < place) order.push(before[taken++]!)
+      order.push(next)
     }
+    while (taken < before.length) order.push(before[taken++]!)
+    this.order = order
     return order.map(at => ops[at]!)
   }
 }
@@ -195,11 +241,14 @@ export class OwnWrites {
 const growth = (op: CoreOp, known: CoreOp | undefined): number =>
   bytesOf(op) - (known === undefined ? 0 : bytesOf(known))
 
-/** @throws TOO_LARGE */
-function assertRoom(keys: number, bytes: number): void {
-  if (bytes > batchBytesMax) throw tooMany('a transaction writes', batchBytesMax, 'bytes of keys and values')
-  if (keys > batchOpsMax) throw tooMany('a transaction writes', batchOpsMax, 'keys')
-}
+export const tooLargeCommit = (cause: string): HarmonyError =>
+  new HarmonyError(
+    'TOO_LARGE',
+    `${cause}; split it. To delete more, mark the parent as deleted, then purge its documents with { atomic: false }`,
+  )
+
+export const tooManyEntries = (who: string, limit: number): HarmonyError =>
+  tooLargeCommit(`${who} at most ${limit} keys, including index entries and indexed words`)
 
 /** The size of its data. */
 export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

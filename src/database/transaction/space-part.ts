@@ -97,6 +97,7 @@ export abstract class TransactionPart extends ReadableSource {
       },
       assertWritable: () => whole.assertWritable(),
       requireLevel: level => this.requireLevel(level),
+      limits: writes,
       write: (changes, additions) => writes.setAll(changes, additions),
     }
   }

@@ -97,6 +97,8 @@ async function resolve({ documents, limits }: IntentHost, run: Run, request: Wri
   const { collection, terms, steps, query } = intent
   const place = await placeOf(tx, documents, collection)
   if (terms !== termsOf(place.definition, query) || steps.length > guestResultsMax) throw declined()
+  // A batch of `atomic: false`. Its page cannot tell how many index entries it has.
+  if (intent.ids !== undefined && intent.ids.length > 1) tx.writes.keepSmall()
   const drafts = steps.map(([write, argument]) => {
     if (!['put', 'update', 'delete', 'editText'].includes(write)) throw declined()
     return decodeDraft(write === 'editText' ? 'update' : write, argument)

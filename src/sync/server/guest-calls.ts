@@ -11,7 +11,9 @@ import { unknownToHost } from '../../collections/revision/revision.ts'
 import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
 import { filled } from '../../core-ports/encoding/blobs.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
+import { batchOpsMax } from '../../core-ports/limits.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
+import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
 import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/refusal.ts'
@@ -121,12 +123,19 @@ export class GuestCalls {
       })
       return running
     }
+    const { ruleMs } = this.host.limits
+    const endMs = this.host.clock.now() + ruleMs
+    // A retry would block the host again, and apps fall back to batches on TOO_LARGE.
+    const tooLarge = () => tooLargeCommit(`${what} writes over ${batchOpsMax} keys, and exceeds ruleMs (${ruleMs})`)
     try {
-      const result = await inTime(this.host.clock, this.host.limits.ruleMs, what, run)
+      const result = await inTime(this.host.clock, ruleMs, what, run)
       this.slow.delete(draft)
+      // No timer fires while the function computes.
+      if (this.host.clock.now() > endMs && tx.parts.some(({ writes }) => writes.size > batchOpsMax)) throw tooLarge()
       return result
     } catch (error) {
       if (hasEnded || isHarmonyError(error, 'CLOSED')) throw error
+      if (tx.parts.some(({ writes }) => Math.max(writes.size, writes.plannedKeys) > batchOpsMax)) throw tooLarge()
       this.host.report(error)
       // After the rollback, the function's database calls fail. If it hangs on something else, or
       // is always slow, all drafts behind this one would wait too.

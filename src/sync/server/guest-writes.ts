@@ -22,6 +22,7 @@ import { isNote } from '../../core-ports/merge-notes.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { endsWithin, pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
+import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/format/built-in.ts'
 import { refusedBy } from '../../drafts/format/refusal.ts'
@@ -279,6 +280,9 @@ export class GuestWrites {
   }
 
   private refusalOf(error: unknown, request: WriteRequest | CallRequest): ForGuest | undefined {
+    // The rows of the ledger count, too. A retry would meet the same limit.
+    if (request.type === 'write' && isHarmonyError(error, 'TOO_LARGE') && !error.retryable)
+      return new ForGuest(tooLargeCommit('this write does not fit into one commit of the host'))
     return (
       (isDraft(request) ? undefined : refusedAddition(error, this.writer.protocol ?? 1)) ??
       (request.type === 'call' ? this.host.calls.refusalOf(error, request.name) : undefined)

@@ -180,7 +180,7 @@ it('what is invalid or too large is refused before anything is sent', async () =
     issues: [{ path: [1, 'id'] }],
   })
   const text = 'x'.repeat(8 << 20)
-  for (const list of [new Array(1e8), upTo(5001), upTo(3).map(({ id }) => ({ id, text }))])
+  for (const list of [new Array(1e8), upTo(10_001), upTo(3).map(({ id }) => ({ id, text }))])
     await expect(people.insertMany(list)).rejects.toMatchObject({ code: 'TOO_LARGE', issues: [] })
   expect(seen.commits).toEqual([])
 })

@@ -88,8 +88,8 @@ describe('a transaction', () => {
     const space = fresh()
     await space.collections.seats.insert({ id: 'a' })
     const codes = await space.transaction(async tx => {
-      for (let n = 0; n < 9_995; n++) tx.put(n, 0)
-      // A document and its two entries.
+      for (let n = 0; n < 9_999; n++) tx.put(n, 0)
+      // A document counts as one key, whatever its entries.
       return [
         await codeOf(tx.collections.seats.insert({ id: 'b' })),
         await codeOf(tx.collections.seats.insert({ id: 'c' })),

@@ -173,6 +173,8 @@ export async function writeByQuery(
 ): Promise<QueryWritten> {
   const { kind, change } = write
   const written = { count: 0, keys: 0, bytes: 0 }
+  // A batch of one document cannot be split.
+  if (earlier !== undefined && earlier.length > 1) access.limits?.keepSmall()
   let ahead: ReadAhead | undefined
   const rows = new KeptRows()
   const look = async (keys: readonly Uint8Array[]) => {

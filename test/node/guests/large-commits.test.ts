@@ -1,0 +1,105 @@
+/** Commits whose index entries exceed `batchOpsMax`, from peers, members and guests. */
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { commitKeysMax } from '../../../src/core-ports/limits.ts'
+import { Site } from '../../released/board-site.ts'
+import {
+  app,
+  deleteBook,
+  fill,
+  type Notebooks,
+  type NotebookTransaction,
+  notesWith,
+  rulesWith,
+} from '../../released/notebooks.ts'
+import { current, load } from '../any-build.ts'
+import { temporaryFolder } from '../cli-kit.ts'
+
+let site: Site
+beforeEach(() => {
+  const folder = temporaryFolder()
+  site = new Site(folder.path)
+  return () => folder.remove()
+})
+afterEach(() => site.close())
+
+const keys = 10_500
+const tooLarge = { code: 'TOO_LARGE' }
+const found = ({ collections }: Pick<Notebooks, 'collections'>) =>
+  collections.notes.count({ index: 'text', match: 'wa0' }, { consistency: 'linearizable' })
+const mutate = (db: Notebooks) =>
+  (db.mutate as { deleteBook(): { committed: Promise<unknown> } }).deleteBook().committed
+
+async function open(role: string, rules = rulesWith(), build = current): Promise<Notebooks> {
+  if (role === 'peer') return site.peer<Notebooks>(current, role, app)
+  const listener = await site.listen()
+  await (await site.host(build, 'host', { rules }, listener)).rooms.create('home')
+  return site.user<Notebooks>(current, role, listener, app)
+}
+
+const deletions = [
+  (db: Notebooks) => db.transaction(deleteBook),
+  (db: Notebooks) => db.collections.notes.deleteMany({}),
+  mutate,
+]
+
+test.each(['peer', 'member', 'guest'])('a %s writes them in a transaction, by query and in a mutator', async role => {
+  const db = await open(role)
+  for (const deleteAll of deletions) {
+    await db.collections.books.put({ id: 'diary' })
+    await db.collections.notes.insertMany(notesWith(keys))
+    expect(await found(db)).toBe(21)
+    await deleteAll(db)
+    expect(await found(db)).toBe(0)
+  }
+  expect(site.errors).toEqual([])
+})
+
+test.each(['snapshot', 'read-committed'] as const)('the entries are no reads at the level %s', async isolation => {
+  const db = await open('peer')
+  await fill(db, keys)
+  await db.transaction(deleteBook, { isolation })
+  expect(await found(db)).toBe(0)
+})
+
+test('one key above the cap is refused with advice, and leaves no part of its write', async () => {
+  const db = await open('peer')
+  await fill(db, 4, 4)
+  await db.collections.notes.delete(0)
+  const refusal = { ...tooLarge, message: expect.stringMatching(/mark the parent.*atomic: false/) }
+  await expect(db.collections.notes.insertMany(notesWith(commitKeysMax + 1))).rejects.toMatchObject(refusal)
+  const tx = await db.begin()
+  await tx.collections.notes.insertMany(notesWith(commitKeysMax - 3))
+  await expect(tx.collections.notes.insert({ id: -1, book: 'diary', body: 'one' })).rejects.toMatchObject(refusal)
+  await tx.collections.notes.insert({ id: -1, book: 'diary', body: '' })
+  expect(() => tx.put('more', 1)).toThrow('mark the parent')
+  await tx.rollback()
+})
+
+test("a guest's write that leaves no room for the host's own rows is refused", async () => {
+  const db = await open('guest')
+  await fill(db, 4, 4)
+  await db.collections.notes.delete(0)
+  await expect(db.collections.notes.insertMany(notesWith(commitKeysMax))).rejects.toMatchObject(tooLarge)
+  expect(site.errors).toEqual([])
+})
+
+test('a large draft that computes for longer than ruleMs is refused without a retry', async () => {
+  let runs = 0
+  const busy = async (tx: NotebookTransaction) => {
+    runs++
+    await deleteBook(tx)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 210)
+  }
+  const db = await open('guest', rulesWith({ deleteBook: busy }, 200))
+  await fill(db, keys)
+  await expect(mutate(db)).rejects.toMatchObject({ cause: tooLarge })
+  expect([runs, await found(db)]).toEqual([1, 21])
+})
+
+test('a host of 0.7 refuses them, and takes batches', async () => {
+  const db = await open('member', rulesWith(), await load('0.7'))
+  await fill(db, keys)
+  for (const deleteAll of deletions)
+    await expect(deleteAll(db)).rejects.toMatchObject(deleteAll === mutate ? { cause: tooLarge } : tooLarge)
+  expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 21 })
+})

@@ -1,0 +1,79 @@
+/** Programs that rely on the limits of a commit, and on the defaults of `harmonydb import`. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import { importInto } from '../../node/backups/import-kit.ts'
+import { run } from '../../node/cli-kit.ts'
+import { app, deleteBook, fill, type Notebooks, type NotebookTransaction, notesWith, rulesWith } from '../notebooks.ts'
+import { type Setting, testProgram } from './program.ts'
+
+const tooLarge = { code: 'TOO_LARGE' }
+const upTo = (length: number) => Array.from({ length }, (_, at) => at)
+
+async function hosted({ harmony, site }: Setting, rules = rulesWith()) {
+  const listener = await site.listen()
+  const host = await site.host(harmony, 'host', { rules }, listener)
+  await host.rooms.create('home')
+  await host.use('home', db => fill(db as unknown as Notebooks, 12_000, 1000))
+  return site.user<Notebooks>(harmony, 'guest', listener, app)
+}
+
+testProgram('0.7', 'plain keys, bytes and reads keep their limits', async ({ harmony, site }) => {
+  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+  await fill(db, 500)
+  const keys = upTo(10_001)
+  await expect(db.batch(keys.map(key => ({ type: 'delete', key })))).rejects.toMatchObject(tooLarge)
+  const bodies: ((tx: NotebookTransaction) => unknown)[] = [
+    tx => keys.map(key => tx.delete(key)),
+    tx => deleteBook(tx).then(() => keys.slice(2).map(key => tx.delete(key))),
+    tx => tx.collections.books.putMany(keys.map(key => ({ id: `${key}` }))),
+    tx => upTo(3).map(key => tx.put(key, new Uint8Array(7 << 20))),
+    tx => tx.getMany(keys.slice(1)).then(() => tx.get(0)),
+  ]
+  for (const body of bodies) await expect(db.transaction(body)).rejects.toMatchObject(tooLarge)
+})
+
+testProgram('0.7', 'atomic: false keeps its batches small, also on a host', async setting => {
+  const peer = await setting.site.peer<Notebooks>(setting.harmony, 'laptop', app)
+  await fill(peer, 12_000, 1000)
+  for (const db of [peer, await hosted(setting)]) {
+    const counts: number[] = []
+    await db.collections.notes.deleteMany({}, { atomic: false, onProgress: ({ count }) => counts.push(count) })
+    expect([counts[0], counts.at(-1)]).toEqual([6, 12])
+  }
+})
+
+testProgram('0.7', 'a large call that is too slow is refused once, so the app can fall back', async setting => {
+  let runs = 0
+  const slow = async (tx: NotebookTransaction) => {
+    runs++
+    await deleteBook(tx)
+    await new Promise(() => {})
+  }
+  const db = await hosted(setting, rulesWith({ slow }, 1000))
+  await expect(db.call['slow']!()).rejects.toMatchObject({ code: 'REFUSED', retryable: false, cause: tooLarge })
+  expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
+  expect([runs, setting.site.errors]).toEqual([1, []])
+})
+
+testProgram('0.7', 'import keeps its batches small', async ({ harmony, site, entries }) => {
+  const before = await site.peer<Notebooks>(harmony, 'laptop', app)
+  await fill(before, 4, 4)
+  const start = await before.put('mark', 1)
+  await before.close()
+  const file = join(site.folder, 'notes.json')
+  writeFileSync(file, JSON.stringify(notesWith(12_000)))
+  await run((await entries()).cli, ['import', file, '--collection', 'notes', '--dir', join(site.folder, 'laptop')])
+  const after = await site.peer<Notebooks>(harmony, 'laptop', app)
+  const end = await after.put('mark', 2)
+  expect(await after.collections.notes.count()).toBe(24)
+  // Versions count the commits: two openings, at least two batches, and the mark.
+  expect(Number.parseInt(end.version, 16) - Number.parseInt(start.version, 16)).toBeGreaterThanOrEqual(5)
+})
+
+testProgram('0.7', 'import keeps NA and 09.50, refuses a short row, and unwraps nothing', async ({ site, entries }) => {
+  const { cli } = await entries()
+  const load = (text: string) => importInto(site.folder, text, ['--key', 'id', '--typed'], args => run(cli, args))
+  expect(await load('id,v,country\nNA,09.50,NA\nZA,12.25,ZA\nZM,3')).toMatchObject({ status: 1, values: [9.5, 12.25] })
+  expect(await load('{"id":"ZW","v":[{"id":1}]}')).toMatchObject({ status: 0, values: [9.5, 12.25, [{ id: 1 }]] })
+})
