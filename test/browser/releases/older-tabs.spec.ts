@@ -1,5 +1,8 @@
-/** Tabs of the releases before the last one, beside this build. The gate has no time for them. */
+/** Tabs of all releases beside this build. The gate has time only for the last one's takeovers. */
 import { releasesWith } from '../../released/fixture.ts'
-import { testMixedTabs } from './tabs-suite.ts'
+import { testMixedTabs, testTakeover } from './tabs-suite.ts'
 
-for (const release of releasesWith('opfs-tabs').slice(0, -1)) testMixedTabs(release)
+const releases = releasesWith('opfs-tabs')
+
+for (const release of releases) testMixedTabs(release)
+for (const release of releases.slice(0, -1)) testTakeover(release)

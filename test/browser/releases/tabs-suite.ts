@@ -101,6 +101,30 @@ export function testStoredTabs(release: string): void {
   })
 }
 
+const bothOrders = [
+  ['released', 'current'],
+  ['current', 'released'],
+] as const
+
+export function testTakeover(release: string): void {
+  test.describe(`takeovers with release ${release}`, () => {
+    setUp(release)
+
+    for (const [first, second] of bothOrders)
+      test(`a ${second} tab is the client of a ${first} one, and takes over`, async ({ context }) => {
+        const holder = await start(context, first, { name: 'own', storage: 'opfs' })
+        const client = await start(context, second, { name: 'own', storage: 'opfs' })
+        await call(client, 'run', 'fillBoard')
+        await call(client, 'run', 'decideEdits', 'own')
+        for (const page of [holder, client]) expect(await call(page, 'run', 'boardDifferences')).toEqual([])
+        await call(holder, 'run', 'leaveEdits', 'own')
+        await holder.close()
+        expect(await call(client, 'run', 'sentDifferences', 'own')).toEqual([])
+        expect(await call(client, 'run', 'continueBoard')).toEqual([])
+      })
+  })
+}
+
 export function testMixedTabs(release: string): void {
   test.describe(`tabs of release ${release}`, () => {
     setUp(release)
@@ -170,22 +194,7 @@ export function testMixedTabs(release: string): void {
         await bothShow('ok', 'health')
       })
 
-    for (const [first, second] of [
-      ['released', 'current'],
-      ['current', 'released'],
-    ] as const) {
-      test(`a ${second} tab is the client of a ${first} one, and takes over`, async ({ context }) => {
-        const holder = await start(context, first, { name: 'own', storage: 'opfs' })
-        const client = await start(context, second, { name: 'own', storage: 'opfs' })
-        await call(client, 'run', 'fillBoard')
-        await call(client, 'run', 'decideEdits', 'own')
-        for (const page of [holder, client]) expect(await call(page, 'run', 'boardDifferences')).toEqual([])
-        await call(holder, 'run', 'leaveEdits', 'own')
-        await holder.close()
-        expect(await call(client, 'run', 'sentDifferences', 'own')).toEqual([])
-        expect(await call(client, 'run', 'continueBoard')).toEqual([])
-      })
-
+    for (const [first, second] of bothOrders) {
       test(`a ${second} tab sends the built-in draft that a ${first} one has left`, async ({ context }) => {
         const staying = await start(context, second, { name: 'own', storage: 'opfs' })
         const author = await start(context, first, { name: 'own', storage: 'opfs' })

@@ -5,7 +5,7 @@ import { runLifetime } from '../../../tools/runs/lifetime/run.ts'
 import type { keptPlans } from './lifetime-seeds.ts'
 
 /** What the stories of these plans must tell, or they have missed their cases. */
-export const told: Readonly<Record<string, string>> = {
+const told: Readonly<Record<string, string>> = {
   'edits-during-a-merge.json': 'by the newcomer',
   'edits-during-discard.json': 'by the newcomer',
   'export-during-a-merge.json': 'joins (merge)',
@@ -27,6 +27,16 @@ export const told: Readonly<Record<string, string>> = {
   'witness-full-amid-an-import.json': 'If a witness is full, raise its limit',
   'witness-put-back-before-a-move.json': 'ada recovers',
 }
+
+/** The gate has time for one plan of each kind. */
+export const gatedPlans: readonly string[] = [
+  'edits-during-a-merge.json',
+  'forgotten-vote.json',
+  'newcomer-misses-an-election.json',
+  'offline-over-migrate-and-steps.json',
+  'reads-amid-a-replace.json',
+  'switch-cut-short.json',
+]
 
 export function testKept(plans: typeof keptPlans): void {
   it.each(plans)('an app keeps its promises in $name, $plan.setup', async ({ name, plan, flags }) => {

@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest'
 import { drawLifetimePlan, isLifetimePlan } from '../../../tools/runs/lifetime/plan.ts'
 import { runLifetime } from '../../../tools/runs/lifetime/run.ts'
-import { testKept, told } from './kept-plans-suite.ts'
+import { gatedPlans, testKept } from './kept-plans-suite.ts'
 import { keptPlan, keptPlans } from './lifetime-seeds.ts'
 
-testKept(keptPlans.filter(({ name }) => name in told))
+testKept(keptPlans.filter(({ name }) => gatedPlans.includes(name)))
 
 it('drafts in a gap below the watermark commit, also if their page has reloaded', async () => {
   const plan = keptPlan('below-the-watermark.json')
