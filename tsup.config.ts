@@ -89,6 +89,12 @@ const rawFiles: Plugin = {
   },
 }
 
+/** Lets a bundler drop the package `diff` from an app without `useField`. */
+const pureDiff = {
+  name: 'pure-diff',
+  renderChunk: (code: string) => ({ code: code.replace('new ArrayDiff()', '/* @__PURE__ */ $&') }),
+}
+
 const hasDeclarations = !process.argv.includes('--no-dts')
 
 // The native compiler writes the declarations, and they are only joined here. That takes a fifth of
@@ -192,6 +198,7 @@ export default defineConfig([
     skipNodeModulesBundle: true,
     // An app's import map names only React or Vue.
     noExternal: [/^diff\b/],
+    plugins: [pureDiff],
     dts: {
       ...declarations,
       entry: { react: '.tsbuild/integrations/bindings/react.d.ts', vue: '.tsbuild/integrations/bindings/vue.d.ts' },

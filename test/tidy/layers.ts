@@ -251,6 +251,16 @@ interface Exception {
 
 const exceptions: readonly Exception[] = [
   {
+    from: 'integrations/bindings/field.ts',
+    to: /^src\/(collections\/operators|drafts\/life\/field-draft)\.ts$/,
+    why: 'a field makes `editText`, and follows its drafts; neither file imports any code',
+  },
+  {
+    from: 'integrations/bindings/text-positions.ts',
+    to: /^src\/base\/hunks\.ts$/,
+    why: 'the caret moves by the same bounded diff that merges texts',
+  },
+  {
     from: 'demo/witness/stored-log.ts',
     to: /^(src\/(base|cluster\/witness|core-ports|raft|witness)|platform\/browser\/worker)\//,
     why: 'the demo shows the encrypted entries of a witness, which no public call returns',
