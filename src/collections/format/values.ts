@@ -2,19 +2,16 @@
 
 import { equalBytes } from '../../base/bytes.ts'
 import { gapsIn, isBlob } from '../../core-ports/encoding/blobs.ts'
-import { isDirectInstance, isPlainObject, typedArrayName } from '../../core-ports/encoding/intrinsics.ts'
+import { isDirectInstance, isPlainObject, isRecord, typedArrayName } from '../../core-ports/encoding/intrinsics.ts'
 import { isOperator, type Operator } from '../../core-ports/encoding/operator.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue, encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import { isIndex, valueDepthMax } from '../../core-ports/encoding/value-format.ts'
 import { isArray } from '../../core-ports/options.ts'
+import type { Path } from '../../database/transaction/defaults.ts'
 import type { Fields } from './layout.ts'
 
-/** Names of fields and positions in lists, from the document down. */
-export type Path = readonly (string | number)[]
-
-export const isRecord = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !isArray(value) && isPlainObject(value)
+export { isRecord, type Path }
 
 /** An own field, or an element. Undefined if there is none. */
 export const fieldOf = (value: unknown, step: string | number): unknown =>

@@ -4,11 +4,11 @@
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { isArray } from '../../core-ports/options.ts'
+import type { Place } from '../../database/draft-format/types.ts'
 import { copyOf, isRecord } from '../format/values.ts'
 import { issueOf, resultAtOnce } from './validation.ts'
 
-/** The path of an object, without positions: the elements of a list share their schema. */
-export type Place = readonly string[]
+export type { Place }
 
 interface Watched {
   readonly place: Place

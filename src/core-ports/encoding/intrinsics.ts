@@ -31,6 +31,9 @@ export function isPlainObject(value: object): boolean {
   return Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype as object, 'isPrototypeOf')
 }
 
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) && isPlainObject(value)
+
 /** Whether the object is an instance of a built-in class itself, not of a derived one. */
 export function isDirectInstance(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)

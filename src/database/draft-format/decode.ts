@@ -10,7 +10,7 @@
  *   up to 0.5   `variants` and `left`   `mayLackVariants`
  *   up to 0.6   `parsing`               `notes.schemaEffects` is undefined, and `base.outputs` stands in
  */
-import { isPlainObject } from '../../core-ports/encoding/intrinsics.ts'
+import { isRecord } from '../../core-ports/encoding/intrinsics.ts'
 import {
   isOperatorKind,
   operatedTypes,
@@ -44,7 +44,7 @@ export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraf
     return { kind: write, version: isVersion(version) ? version : undefined, id, isUnseen, creators, prediction }
   }
   const fields = write === 'update' ? change : document
-  if (!isVersion(version) || !isFields(fields)) return { kind: 'malformed', write, id, creators, prediction }
+  if (!isVersion(version) || !isRecord(fields)) return { kind: 'malformed', write, id, creators, prediction }
   if (write === 'insert') return { kind: write, version, document: fields, creators, prediction }
   const { notes, rawNames, mayLackVariants } = decodeNotes(stored)
   const [base, hasBaseOnRequest] = [decodeBase(stored), stored['base'] === true]
@@ -52,7 +52,7 @@ export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraf
   // A spread would cost as much as all the rest.
   if (write === 'put') return Object.assign(noted, { kind: write, document: fields })
   const update = Object.assign(noted, { kind: write, id, change: fields, input: fieldsIn(input), texts })
-  return isFields(orInsert) ? { ...update, kind: 'upsert', orInsert } : update
+  return isRecord(orInsert) ? { ...update, kind: 'upsert', orInsert } : update
 }
 
 /**
@@ -60,10 +60,10 @@ export function decodeDraft(write: DraftedWrite, argument: unknown): DecodedDraf
  * draft shows what it has.
  */
 export function passedArgument(argument: unknown): unknown {
-  if (!isFields(argument)) return argument
+  if (!isRecord(argument)) return argument
   const { names: _, creators: __, claim: ___, parsing: ____, input, ...passed } = untagged(argument, [])
   const change = fieldsIn(passed['change'])
-  return change || isFields(input)
+  return change || isRecord(input)
     ? { ...passed, change: { ...withPlainTexts(change ?? {}), ...fieldsIn(input) } }
     : passed
 }
@@ -75,7 +75,7 @@ export function passedArgument(argument: unknown): unknown {
 function untagged(stored: Fields, texts: DraftedText[]): Fields {
   const hasTexts = stored['version'] === formatTags.text
   const isUpsert = hasTexts ? stored['orInsert'] !== undefined : stored['version'] === formatTags.upsert
-  if (!(hasTexts || isUpsert || stored['version'] === formatTags.operators) || !isFields(stored['operators']))
+  if (!(hasTexts || isUpsert || stored['version'] === formatTags.operators) || !isRecord(stored['operators']))
     return stored
   const { schemaVersion, operators, change, orInsert, ...rest } = stored
   const update = {
@@ -84,7 +84,7 @@ function untagged(stored: Fields, texts: DraftedText[]): Fields {
     change: withOperators(change, operators, hasTexts ? texts : undefined),
   }
   if (!isUpsert) return update
-  if (!isFields(orInsert) || !isFields(change)) return { ...update, change: undefined }
+  if (!isRecord(orInsert) || !isRecord(change)) return { ...update, change: undefined }
   const shared = new Map(Object.entries(change))
   const fields = Object.entries(orInsert).map(([name, value]) => [name, value === undefined ? shared.get(name) : value])
   return { ...update, orInsert: Object.fromEntries(fields) }
@@ -97,7 +97,7 @@ function withOperators(
   texts: DraftedText[] | undefined,
   within: readonly string[] = [],
 ): Fields | undefined {
-  if (!isFields(operands) || !isFields(operators)) return undefined
+  if (!isRecord(operands) || !isRecord(operators)) return undefined
   const fields = new Map(Object.entries(operands))
   for (const [name, stored] of Object.entries(operators)) {
     if (isArray(stored)) {
@@ -128,7 +128,7 @@ function decodeNotes({ names, parsing }: Fields) {
     ),
     variantIssues: entriesIn(refused, isVariantIssue),
     uncommittedElements: entriesIn(previewed, isNumber),
-    schemaEffects: isFields(parsing) ? decodeSchemaEffects(parsing) : undefined,
+    schemaEffects: isRecord(parsing) ? decodeSchemaEffects(parsing) : undefined,
   }
   return { notes, rawNames, mayLackVariants: notes.names.variants === undefined && left === undefined }
 }
@@ -158,9 +158,7 @@ function decodeBase({ base, made, refused, undecided }: Fields): Base {
 
 type Guard<T> = (value: unknown) => value is T
 
-const isFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !isArray(value) && isPlainObject(value)
-const fieldsIn = (value: unknown): Fields | undefined => (isFields(value) ? value : undefined)
+const fieldsIn = (value: unknown): Fields | undefined => (isRecord(value) ? value : undefined)
 const entriesIn = <T>(list: unknown, isEntry: Guard<T>): readonly T[] => (isArray(list) ? list.filter(isEntry) : [])
 
 /** Unlike `every`, `findIndex` visits the holes of a sparse array. */
@@ -183,6 +181,6 @@ const isPath = listOf(part => isText(part) || isNumber(part), valueDepthMax)
 const isTags = listOf(tupleOf(isPlace, isArray))
 const isVariant = tupleOf(isPlace, listOf(isText), isTags)
 const isOtherVariantFields = tupleOf(isPlace, isText, listOf(isText), isAny)
-const isObjectDefaults = tupleOf(isPlace, isFields, isAny)
+const isObjectDefaults = tupleOf(isPlace, isRecord, isAny)
 const isVariantIssue = tupleOf(isTags, isPath, isText)
 const isOutput = tupleOf(isPlace, isAny)

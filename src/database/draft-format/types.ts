@@ -8,11 +8,11 @@
  * use them, in `collections/drafted/`.
  */
 
+import type { Path } from '../transaction/defaults.ts'
+
 export type Fields = Readonly<Record<string, unknown>>
 /** Names of fields from the document down. All elements of a list have the list's place. */
-type Place = readonly string[]
-/** Like a place, but with positions in lists. */
-type Path = readonly (string | number)[]
+export type Place = readonly string[]
 
 /** The mutators behind `db.draft`. An upsert is stored as an update (D37). */
 export type DraftedWrite = 'insert' | 'put' | 'update' | 'delete'

@@ -3,6 +3,7 @@
  * the same function gets the same values (`collections/schema/defaults.ts`).
  */
 
+/** Names of fields and positions in lists, from the document down. */
 export type Path = readonly (string | number)[]
 
 export interface Digests {

@@ -8,8 +8,6 @@ import { invalid } from '../../core-ports/options.ts'
 import type { DraftedWriter } from '../../database/collection-layer.ts'
 import { decodeDraft } from '../../database/draft-format/decode.ts'
 import type { DecodedDraft, DraftCall, DraftedWrite, StoredArgument } from '../../database/draft-format/types.ts'
-import type { NewDraft } from '../outbox/outbox.ts'
-import { decodeArgument } from './arguments.ts'
 
 const draftedWrites: readonly DraftedWrite[] = ['insert', 'put', 'update', 'delete']
 const draftCalls: readonly DraftCall[] = [...draftedWrites, 'upsert']
@@ -42,12 +40,10 @@ export function builtInMutators(collections: readonly string[]) {
 }
 
 /** Lets the transaction of a batch fetch the documents of many drafts with one message. */
-export function expectBuiltIn(tx: Transaction, { mutator, args }: NewDraft): void {
-  const builtIn = parseBuiltIn(mutator)
-  if (builtIn === undefined) return
+export function expectBuiltIn(tx: Transaction, collection: string, decoded: DecodedDraft): void {
   try {
     const writers = tx.collections as Readonly<Record<string, DraftedWriter>>
-    writers[builtIn.collection]?.expectDraft(decodeDraft(builtIn.write, decodeArgument(args)))
+    writers[collection]?.expectDraft(decoded)
   } catch {
     // The draft reports its invalid argument when it runs.
   }

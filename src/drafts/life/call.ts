@@ -113,6 +113,8 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
   keystroke: Keystroke | undefined
 
   private readonly host: CallHost
+  /** The prediction in the argument. */
+  private readonly predicted: Prediction | undefined
   private leaves: ReadonlySet<unknown> | undefined
   private copy: Draft | undefined
   private resolve!: (committed: Awaited<Draft['committed']>) => void
@@ -133,6 +135,7 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
     // The app may change `args`, so each gets a copy of its own.
     this.args = this.isOfApp ? this.argument() : passedArgument(this.argument())
     this.decoded = builtIn && decodeDraft(builtIn.write, this.argument())
+    this.predicted = asPrediction(this.decoded?.prediction)
     this.author = author && decodeAuthor(author)
     this.outdated = this.isOfApp && !isOwn ? host.outdatedBy?.(this) : undefined
     this.isSendable = host.isSendable?.(this) === true
@@ -188,7 +191,7 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
   }
 
   get prediction(): Prediction | undefined {
-    const prediction = asPrediction(this.decoded?.prediction) ?? asPrediction(this.defaults.base.claim)
+    const prediction = this.predicted ?? asPrediction(this.defaults.base.claim)
     return prediction && this.creators.includes(prediction.creator) ? prediction : undefined
   }
 
@@ -272,11 +275,6 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
 
   joinField(run: object, onPreview: Keystroke['onPreview']): void {
     this.host.joinField?.(this, run, onPreview)
-  }
-
-  get nextFrom(): string | undefined {
-    const [first] = this.texts
-    return first && this.nextFromOf(first.from, first.to)
   }
 
   nextFromOf(from: string, to: string): string | undefined {

@@ -19,11 +19,9 @@ export interface FieldDraft {
    */
   joinField(run: object, onPreview: (preview: FieldPreview) => void): void
   /**
-   * The `from` of the next keystroke: the parsed `to` of this draft, or its own `from` if it was
-   * refused. Undefined if it has no `editText`. Of several, this is the first one's.
+   * The `from` of the keystroke after `editText(from, to)`: the parsed `to`, or this draft's own
+   * `from` if it was refused. Undefined if the draft has no such edit.
    */
-  readonly nextFrom: string | undefined
-  /** As `nextFrom`, for the text that was passed as `editText(from, to)`, among several. */
   nextFromOf(from: string, to: string): string | undefined
   /** The draft was made on other data than the database has now (D40, D41). */
   readonly isOfOtherData: boolean

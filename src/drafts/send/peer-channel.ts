@@ -173,7 +173,10 @@ export class PeerChannel implements DraftChannel {
     attempt.phase = 'running'
     // The list of drafts waits for live results, so the next batch need not.
     tx.awaitsLiveResults = false
-    if (deliveries.length > 1) for (const { draft } of deliveries) expectBuiltIn(tx, draft)
+    for (const { draft } of deliveries.length > 1 ? deliveries : []) {
+      const { target, decoded } = this.options.life.state.drafts.get(draft.id) ?? {}
+      if (target && decoded) expectBuiltIn(tx, target.collection, decoded)
+    }
     const totals = new TotalChanges(tx)
     const endMs = core.clock.now() + batchMax.ms
     const checked = new Set<object>()

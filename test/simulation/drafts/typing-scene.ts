@@ -85,7 +85,7 @@ async function sceneOf(allows: (text: string) => boolean) {
     await live.ready
     const run = {}
     const previews: (FieldPreview & { text: string; shown: string | undefined })[] = []
-    let last: (Draft & FieldDraft) | undefined
+    let nextFrom = () => ''
     return {
       db,
       outbox,
@@ -97,9 +97,11 @@ async function sceneOf(allows: (text: string) => boolean) {
       async type(texts: readonly string[], { merge = false, keyMs = 33 } = {}): Promise<Draft[]> {
         const drafts: Draft[] = []
         for (const text of texts) {
-          const change = { text: merge ? editText(last?.nextFrom ?? '', text) : text }
-          last = db.draft.notes.update(1, change) as Draft & FieldDraft
+          const from = nextFrom()
+          const change = { text: merge ? editText(from, text) : text }
+          const last = db.draft.notes.update(1, change) as Draft & FieldDraft
           last.joinField(run, preview => previews.push({ ...preview, text, shown: live.current?.text }))
+          nextFrom = () => last.nextFromOf(from, text) ?? ''
           drafts.push(last)
           await sleep(keyMs)
         }
