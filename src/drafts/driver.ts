@@ -29,6 +29,7 @@ import type { FormerDrafts } from './former-drafts.ts'
 import { Call, type CallHost } from './life/call.ts'
 import { byDocument, dependentsOf, mayHaveDependents, step, unknownCreators } from './life/machine.ts'
 import { serialOf } from './life/ordered.ts'
+import { Revisions } from './life/revisions.ts'
 import { type Decision, type Effect, type Input, type Refusal, State, type Target, type Trace } from './life/state.ts'
 import { encodeAuthor } from './outbox/author.ts'
 import { NewSerials } from './outbox/new-serials.ts'
@@ -135,7 +136,7 @@ export class DraftDriver implements SentDrafts {
     this.continuations = new Continuations(this, outbox, saveDefaults)
     this.typed = new TypedDrafts(this, options)
     this.sender = new Sender({ db, core, outbox, newSerials, mutators, life: this, holdups, elsewhere, room })
-    const revisions = { count: 0 }
+    const revisions = new Revisions()
     this.callHost = {
       revisions,
       dismiss: call => dismiss(this, call),

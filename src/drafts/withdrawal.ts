@@ -11,7 +11,9 @@ export async function withdraw(driver: DriverParts, outbox: Outbox, call: Call):
   const { sender, bases, continuations } = driver
   await call.kept
   await sender.withdrawing(serialOf(call), async () => {
-    const drafts = await outbox.drafts()
+    // Of the earlier drafts, only those of its document matter, for their bases.
+    const first = call.target && driver.state.documents.get(call.target.name)?.drafts.all[0]
+    const drafts = await outbox.drafts(first?.stored && first.stored.serial - 1)
     const stored = drafts.find(({ id, reason }) => id === call.id && reason === undefined)
     if (stored === undefined || call.isDecided || (await outbox.attempted()) >= stored.serial)
       throw new HarmonyError(

@@ -20,10 +20,11 @@ import { codeOf } from '../format/refusal.ts'
 import { type Author, decodeAuthor } from '../outbox/author.ts'
 import type { NewDraft, StoredDraft } from '../outbox/outbox.ts'
 import type { FieldDraft } from './field-draft.ts'
-import { KeptDefaults, type Revisions } from './kept-defaults.ts'
+import { KeptDefaults } from './kept-defaults.ts'
 import type { Keystroke } from './keystroke.ts'
 import { isDecided } from './machine.ts'
 import { asPrediction, type Inserted, type Prediction } from './predictions.ts'
+import type { Revisions } from './revisions.ts'
 import type { Life, Phase, Refusal, ShownId, Target } from './state.ts'
 
 /**
@@ -125,7 +126,7 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
   constructor(host: CallHost, { id, mutator, args, author }: NewDraft, isOwn: boolean) {
     super()
     this.host = host
-    this.defaults = new KeptDefaults(host.revisions)
+    this.defaults = new KeptDefaults(() => host.revisions?.note(this))
     this.bytes = args
     this.id = id
     this.mutator = mutator
@@ -215,7 +216,7 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
     this.wouldBeRefused = refusal
     this.previewError = refusal && asError(error, refusal.reason)
     this.copy = undefined
-    this.host.revisions!.count++
+    this.host.revisions!.note(this)
   }
 
   /** Tells the caller of the commit, if there was one. */
@@ -298,9 +299,8 @@ export class Call extends Handle implements Draft, FieldDraft, Life {
   }
 
   become(state: Draft['state']): void {
-    const { revisions } = this.host
     // The previews of later drafts may have this one as their creator.
-    if (revisions && (state === 'refused' || this.created === null)) revisions.count++
+    if (state === 'refused' || this.created === null) this.host.revisions?.note(this)
     this.state = state
     this.copy = undefined
   }

@@ -50,14 +50,6 @@ const noWrite: FilledDefaults = { space: '', collection: '', input: 0, id: 0, pa
 const noBase: KeptBase = {}
 const none: Values = { list: [], bytes: new Uint8Array() }
 
-/**
- * Counts the rare changes to the drafts of one database: a new era, a base from another tab, a
- * refusal, or another `wouldBeRefused`. What was computed from many drafts holds while it stays.
- */
-export interface Revisions {
-  count: number
-}
-
 export class KeptDefaults {
   /** Grows when runs here are outdated, as when the defaults of another tab replace theirs. */
   era = 0
@@ -68,16 +60,16 @@ export class KeptDefaults {
   /** What the outbox has. */
   private stored = { revision: 0, values: none, base: noBase }
   private saving: Promise<void> | undefined
-  private readonly revisions: Revisions
+  private readonly onRevised: () => void
 
-  constructor(revisions: Revisions = { count: 0 }) {
-    this.revisions = revisions
+  constructor(onRevised = () => {}) {
+    this.onRevised = onRevised
   }
 
   /** Begins the next era. */
   outdate(): void {
     this.era++
-    this.revisions.count++
+    this.onRevised()
   }
 
   get isSaved(): boolean {
@@ -157,7 +149,7 @@ export class KeptDefaults {
       this.values = values
       this.era++
     }
-    this.revisions.count++
+    this.onRevised()
     if (base.inherited !== undefined) this.era++
     const { inherited } = this.isInheritedSaved ? base : this.base
     // A base that is still to be saved is the newer one.

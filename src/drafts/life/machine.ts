@@ -61,6 +61,7 @@
 
 import { assert, unreachable } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { partitionPoint } from '../../base/search.ts'
 import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import type { DocumentRef } from '../../database/collection-layer.ts'
 import { roomDigitsOf } from '../format/draft-id.ts'
@@ -246,9 +247,10 @@ export function dependentsOf(
   const lostIds = new Map(lost.map(one => [one.name, one]))
   const outcomes = new Map(decisions.map(({ draft, outcome }) => [draft.id, outcome]))
   const last = decisions.at(-1)!.draft.serial
-  return state.undecided.all.flatMap(draft => {
+  const { all } = state.undecided
+  return all.slice(partitionPoint(all, draft => serialOf(draft) <= last)).flatMap(draft => {
     const { stored } = draft
-    if (stored === undefined || stored.serial <= last) return []
+    if (stored === undefined) return []
     const creator = draft.creators.find(id => failed.has(id))
     const [named] = stored.serial > sent ? namedBy(draft, lostIds) : []
     const own = isMispredicted(draft, id => outcomes.get(id)) ? displaced() : named && withLostId(named)

@@ -20,7 +20,7 @@ export class Ordered<D extends Serial> {
   /** In the order of `add`, which needs no sorting. */
   readonly added = new Set<D>()
   /**
-   * Kept while drafts come at the end and leave at the front. Those that have left stay in it, so
+   * Kept while drafts come at the end. Those that have left at the front stay in it, so
    * only the last `size` count.
    */
   private sorted: D[] | undefined
@@ -40,7 +40,7 @@ export class Ordered<D extends Serial> {
   /** Call it again when the draft has got its serial. */
   add(draft: D): void {
     const { added, sorted = [] } = this
-    const at = added.has(draft) ? sorted.indexOf(draft, -added.size) : sorted.push(draft) - 1
+    const at = added.has(draft) ? sorted.lastIndexOf(draft) : sorted.push(draft) - 1
     const [before = draft, after = draft] = [sorted[at - 1], sorted[at + 1]]
     if (serialOf(before) > serialOf(draft) || serialOf(draft) > serialOf(after)) this.sorted = undefined
     added.add(draft)
@@ -50,7 +50,8 @@ export class Ordered<D extends Serial> {
   delete(draft: D): void {
     const { added, sorted } = this
     if (!added.delete(draft)) return
-    if (sorted?.at(-added.size - 1) !== draft || sorted.length > 2 * added.size) this.sorted = undefined
+    if (sorted === undefined || sorted.length > 2 * added.size) this.sorted = undefined
+    else if (sorted.at(-added.size - 1) !== draft) sorted.splice(sorted.lastIndexOf(draft), 1)
     this.list = undefined
   }
 }

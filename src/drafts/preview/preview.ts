@@ -24,9 +24,9 @@ import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { seenBy } from '../format/draft-id.ts'
 import { codeOf, refusalOf } from '../format/refusal.ts'
 import type { Call } from '../life/call.ts'
-import type { Revisions } from '../life/kept-defaults.ts'
 import { isPutOrUpsert } from '../life/machine.ts'
 import { commonStart, serialOf } from '../life/ordered.ts'
+import type { Revisions } from '../life/revisions.ts'
 import type { NewSerials } from '../outbox/new-serials.ts'
 import type { ExecutedWatermark } from '../send/executed-watermark.ts'
 import type { AnyMutator } from '../send/sender.ts'
@@ -92,15 +92,9 @@ export class Preview {
   calls: readonly Call[] = []
   /** Cover what the drafts have read. */
   ranges = new RangeSet([])
-  /** The drafts of a guest that lack rows which its host may have. */
-  lacking: Call[] = []
-  /** A draft could not read something, so other rows may give it another outcome. */
-  isBlocked = false
   isPartial = false
   private state: DraftedState
-  /**
-   * While `Revisions.count` has this value, all executions can be reused without a look at each.
-   */
+  /** At this `Revisions.count`, all executions could be reused. */
   private revision: number | undefined
   /** Says which drafts are part of that state. Undefined: it was not read. */
   private executed: Watermark | undefined
@@ -147,14 +141,9 @@ export class Preview {
 
     // Usually the former drafts still wait in the same order, except for some at the front.
     const gone = Math.max(0, former.calls.indexOf(waiting[0]!))
-    const isContinued =
-      (former.revision === host.revisions.count ||
-        former.executions.slice(gone).every(execution => former.canReuse(execution, host))) &&
-      gone + commonStart(former.calls.slice(gone), waiting) === former.calls.length
-    if (isSameBase && gone === 0) {
-      if (isContinued) preview.share(former, former.executions.without(0))
-      else preview.takeSame(waiting, former, host)
-    } else if (isContinued && committed !== undefined) await preview.rebase(former, gone, committed, host)
+    const kept = former.reusableFor(waiting, gone, host)
+    if (isSameBase && gone === 0) preview.share(former, former.executions.first(kept))
+    else if (committed !== undefined) await preview.rebase(former, gone, kept, committed, host)
     const { executions } = preview
     const reused = executions.length
     await preview.takeOthers(waiting.slice(reused), former.executions.slice(reused > 0 ? gone + reused : 0), host)
@@ -165,7 +154,7 @@ export class Preview {
       host,
     )
 
-    const unchecked = executions.slice(former.revision === host.revisions.count ? reused : 0)
+    const unchecked = executions.slice(Math.min(reused, host.revisions.unchangedIn(waiting, former.revision)))
     if (!unchecked.every(isCurrent)) return Preview.of(ground, calls, host, preview)
     const { count } = host.revisions
     for (const { call, refusal, error } of unchecked) call.foresee(refusal, error)
@@ -175,8 +164,18 @@ export class Preview {
     return preview
   }
 
+  /** A draft could not read something, so other rows may give it another outcome. */
+  get isBlocked(): boolean {
+    return this.executions.isBlocked
+  }
+
+  /** The drafts of a guest that lack rows which its host may have. */
+  get lacking(): readonly Call[] {
+    return this.executions.lacking.map(({ call }) => call)
+  }
+
   get lacks(): readonly Lack[] {
-    return this.executions.slice().flatMap(({ trace }) => trace.lacks)
+    return this.executions.lacking.flatMap(({ trace }) => trace.lacks)
   }
 
   /** Whether a draft that is not committed may have created this document. */
@@ -195,22 +194,35 @@ export class Preview {
     )
   }
 
+  /** For how many of the first of these drafts the executions from `start` on can be reused. */
+  private reusableFor(calls: readonly Call[], start: number, host: PreviewHost): number {
+    const same = commonStart(this.calls.slice(start), calls)
+    const sure = Math.min(same, host.revisions.unchangedIn(calls, this.revision))
+    const outdated = this.executions.slice(start + sure, start + same).findIndex(one => !this.canReuse(one, host))
+    return outdated < 0 ? same : sure + outdated
+  }
+
   /** Begins with a window on the executions of the former preview. */
   private share(former: Preview, executions: Executions): void {
+    if (executions.length === 0) return
     this.executions = executions
     this.state = new DraftedState(this.ground, executions)
     this.ranges = former.ranges
-    this.lacking = former.lacking.slice()
-    this.isBlocked = former.isBlocked
   }
 
   /**
-   * Shares all executions but the first ones, if this state has what those have written, and
-   * nothing else has changed for the rest. That is the usual result of committing the first drafts.
+   * Shares the kept executions, if this state has what those before them have written, and
+   * nothing else has changed for them. That is the usual result of committing the first drafts.
    */
-  private async rebase(former: Preview, gone: number, committed: readonly CoreOp[], host: PreviewHost): Promise<void> {
-    const rest = former.executions.without(gone)
-    if (former.isBlocked || rest.isWasteful) return
+  private async rebase(
+    former: Preview,
+    gone: number,
+    kept: number,
+    committed: readonly CoreOp[],
+    host: PreviewHost,
+  ): Promise<void> {
+    const rest = former.executions.without(gone).first(kept)
+    if (kept === 0 || former.isBlocked || rest.isWasteful) return
     const isRead = ({ key }: CoreOp): boolean => rest.mayRead(key, former.ranges)
     const expected = new KeyMap<ReadKey>()
     for (const { ops } of former.executions.slice(0, gone))
@@ -223,16 +235,6 @@ export class Preview {
     this.share(former, rest)
     // The other drafts now have these values from the state.
     this.cover(confirmed.ranges, host)
-  }
-
-  /** Takes over the first executions of a preview of the same state. */
-  private takeSame(calls: readonly Call[], former: Preview, host: PreviewHost): void {
-    for (const [i, execution] of former.executions.slice().entries()) {
-      if (execution.call !== calls[i] || !this.canReuse(execution, host)) break
-      this.take(execution)
-      // The traces lack the ranges that `rebase` has added.
-      this.ranges = former.ranges
-    }
   }
 
   /** Adds to `ranges`. The screen compares and watches all of them whenever they change. */
@@ -259,7 +261,7 @@ export class Preview {
       if (this.isPartial) return
       const execution = known.get(call)
       const trace = execution && this.canReuse(execution, host) && (await this.state.repeat(execution.trace))
-      this.take(execution && trace ? { ...execution, trace } : await this.run(call, host))
+      this.executions.push(execution && trace ? { ...execution, trace } : await this.run(call, host))
     }
   }
 
@@ -270,13 +272,6 @@ export class Preview {
   private isForeign({ id }: Call): boolean {
     const seen = seenBy(id)?.history
     return seen !== undefined && seen !== this.history
-  }
-
-  private take(execution: Execution): void {
-    this.executions.push(execution)
-    const { lacks, reach, assumed } = execution.trace
-    if (lacks.length > 0) this.lacking.push(execution.call)
-    this.isBlocked ||= lacks.length > 0 || reach === 'this state' || assumed.length > 0
   }
 
   private async run(

@@ -1,6 +1,7 @@
 /** The drafts of a field are folded when it is behind, and continue each other (D42 to D47). */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Draft } from '../../../src/api/types.ts'
+import { Call } from '../../../src/drafts/life/call.ts'
 import type { FieldDraft } from '../../../src/drafts/life/field-draft.ts'
 import { editText, patch } from '../../../src/index.ts'
 import { play, prefixesOf } from './typing-scene.ts'
@@ -38,6 +39,22 @@ describe.each([{ merge: false }, { merge: true }])('a field with merge: $merge',
       expect(await outcomesOf(drafts)).toEqual([...Array(6).fill('ABORTED'), 'committed'])
       expect(await stored()).toBe('Rye bun')
       expect([...tab.shown, ...other.shown].filter(text => !'Rye bun'.startsWith(text ?? ''))).toEqual([])
+    }))
+
+  test('D8 is folded and withdrawn without a look at the drafts of other documents', () =>
+    play(async ({ open, sleep, disconnect }) => {
+      const tab = await open()
+      await disconnect()
+      const backlog = [2, 3, 4].map(id => tab.db.draft.notes.insert({ id, text: `${id}` }))
+      await sleep()
+      const looks = vi.spyOn(Call.prototype, 'creators', 'get')
+      const drafts = await tab.type(prefixesOf('Rye'), { merge, keyMs: 500 })
+      await drafts.at(-1)!.withdraw()
+      await sleep()
+      const seen = new Set<unknown>(looks.mock.contexts)
+      looks.mockRestore()
+      expect([tab.db.drafts.current!.length, tab.shown.at(-1)]).toEqual([3, ''])
+      expect([...backlog, drafts[0]].map(draft => seen.has(draft))).toEqual([false, false, false, true])
     }))
 
   test('D44 D47 keeps its last valid text, and hears why the next ones fail', () =>
