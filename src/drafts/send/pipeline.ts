@@ -25,7 +25,7 @@ import type { NewSerials } from '../outbox/new-serials.ts'
 import type { Outbox, StoredDraft } from '../outbox/outbox.ts'
 import { type Batch, type DraftChannel, type DraftRecord, type SendWindow, windowOfOne } from './channel.ts'
 import type { ExecutedWatermark } from './executed-watermark.ts'
-import { isWindowFull, skippableFrom, sendNewest } from './field-window.ts'
+import { isWindowFull, sendNewest, skippableFrom } from './field-window.ts'
 import { gaveWay } from './full-room.ts'
 import type { ForeignRun } from './own-data.ts'
 
