@@ -14,10 +14,11 @@ export const getManyKeysMax = 10_000
  */
 export const batchOpsMax = 10_000
 /**
- * The keys of a commit, with its index entries. A commit blocks the other rooms of its host. With
- * its reads, it must also fit `lockedKeysMax`, because a transaction across spaces is prepared.
+ * The keys of a commit, with its index entries. A commit blocks the other rooms of its host, and
+ * a busy host plans about this many within the default `ruleMs`. With the reads, they must also fit
+ * `lockedKeysMax`, because a transaction across spaces is prepared.
  */
-export const commitKeysMax = 50_000
+export const commitKeysMax = 30_000
 /**
  * The maximum size of the encoded keys and values of a batch or transaction. The largest single
  * write fits.
