@@ -52,7 +52,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
   {
     name: 'blind writes are not validated at snapshot isolation',
     file: 'src/database/transaction/transaction.ts',
-    edits: [['      if (isSnapshot) await reads.readUnread(ops, readDefaults)\n', '']],
+    edits: [['      if (isSnapshot) await reads.readUnread(writes.plainOps, readDefaults)\n', '']],
     workload: 'bank',
     isolation: 'snapshot',
   },
