@@ -1,8 +1,8 @@
 /** `get`, `scan`, `put` and `delete` with `--collection`: the same commands for documents. */
 import { typeWarningOf } from '../../integrations/devtools/source/other-types.ts'
 import { unwrap } from '../../src/base/errors.ts'
-import { batchOpsMax } from '../../src/core-ports/limits.ts'
 import {
+  batchOpsMax,
   type Collection,
   type Database,
   jsonOf,

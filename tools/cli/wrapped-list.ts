@@ -2,13 +2,15 @@
  * Web APIs often wrap their records, as in `{"items": […]}`. An order with its items looks the
  * same, so an object stays one record, and only its refusal says how to unwrap it.
  */
-import { isRecord } from '../../src/collections/format/values.ts'
 
 const depthMax = 3
 
+const isObject = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
 function listsIn(value: unknown, path: readonly string[]): { path: readonly string[]; length: number }[] {
-  if (Array.isArray(value)) return path.length > 0 && isRecord(value[0]) ? [{ path, length: value.length }] : []
-  if (!isRecord(value) || path.length === depthMax) return []
+  if (Array.isArray(value)) return path.length > 0 && isObject(value[0]) ? [{ path, length: value.length }] : []
+  if (!isObject(value) || path.length === depthMax) return []
   return Object.entries(value).flatMap(([name, field]) => listsIn(field, [...path, name]))
 }
 
