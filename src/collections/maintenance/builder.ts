@@ -132,16 +132,21 @@ export class IndexBuilder {
     this.repairs = new IndexRepairs(this.background)
   }
 
-  /** All that is left has just failed, and would fail again. */
-  get isStuck(): boolean {
-    return this.state.type === 'resting' && this.core.clock.now() < this.state.untilMs
+  /**
+   * Whether all that is left has failed, and would fail again. Otherwise the caller waits for the
+   * work, so this resumes it after an interruption.
+   */
+  isStuck(): boolean {
+    if (this.state.type === 'idle') this.notice()
+    return this.state.type === 'resting'
   }
 
   /** Called after each call that has read the catalog. */
   notice(): void {
     const { newest } = this.catalogs
     const { state } = this
-    if (newest === undefined || state.type === 'working' || this.isStuck) return
+    if (newest === undefined || state.type === 'working') return
+    if (state.type === 'resting' && this.core.clock.now() < state.untilMs) return
     if (state.type === 'idle' && state.settled === newest) return
     if (this.nextTask(newest) === undefined) this.state = { type: 'idle', settled: newest }
     else void this.start()

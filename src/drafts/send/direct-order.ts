@@ -2,7 +2,8 @@
  * Gives a direct write its place among the built-in drafts of its documents.
  *
  * K33 A direct write waits for the earlier built-in drafts of its documents, and later ones wait
- *     for it. A connected write keeps at least half of its time for itself.
+ *     for it. A connected write keeps at least half of its time for itself. A mutator may write
+ *     any document, so it waits for each earlier write that waits for drafts.
  *
  *   wait                          ends early when
  *   of a write for drafts         a draft is stuck, or the database closes
@@ -32,6 +33,9 @@ export interface DirectOrderHost {
   isSending(): boolean
 }
 
+/** In the place of a document and its collection. Such a hold concerns no built-in draft. */
+const mutators = ''
+
 class Write {
   readonly call: DirectWrite
   readonly untilMs: number
@@ -41,7 +45,7 @@ class Write {
   cancelTimer: Cancel | undefined
   /** How many of its waits for the app's code have lasted too long, and still last. */
   stalls = 0
-  /** What its later drafts wait for, by their documents. */
+  /** What its later drafts wait for, by their documents, or under `mutators`. */
   readonly holds = new Map<string, QueryWrite>()
   private names: ReadonlySet<string> | undefined
 
@@ -98,15 +102,16 @@ export class DirectOrder {
   }
 
   /** Call it before the machine hears of a new draft. */
-  holdBack({ target }: Call): void {
-    if (target === undefined || this.writes.size === 0) return
+  holdBack({ target, isOfApp }: Call): void {
+    if (target === undefined ? !isOfApp || this.waiting.size === 0 : this.writes.size === 0) return
     const stalled = this.stalled()
-    for (const write of this.writes) {
+    const name = target?.name ?? mutators
+    for (const write of target ? this.writes : chained(this.writes, one => this.waiting.has(one))) {
       const { isInner, isByQuery } = write.call
-      if (isInner || isByQuery || stalled.has(write) || !write.mayWrite(target) || write.holds.has(target.name))
+      if (isInner || isByQuery || stalled.has(write) || (target && !write.mayWrite(target)) || write.holds.has(name))
         continue
-      const query = { space: '', collection: target.collection, document: target.name }
-      write.holds.set(target.name, query)
+      const query = { space: '', collection: target?.collection ?? mutators, ...(target && { document: name }) }
+      write.holds.set(name, query)
       this.host.life.dispatch({ type: 'query began', query })
     }
   }
@@ -227,7 +232,7 @@ export class DirectOrder {
   }
 
   private onNamed(write: Write): void {
-    for (const name of write.holds.keys()) if (!write.documents!.has(name)) this.admit(write, name)
+    for (const name of write.holds.keys()) if (name !== mutators && !write.documents!.has(name)) this.admit(write, name)
     if (!this.waiting.has(write)) return
     write.earlier = write.earlier.filter(({ target }) => write.mayWrite(target))
     this.review()

@@ -24,6 +24,7 @@ import { outboxOf, splitWatermark } from '../../drafts/send/executed-watermark.t
 import { parseVersion, versionOf } from '../../raft-group/versioned.ts'
 import { wrongAnswer } from '../protocol/answers.ts'
 import type { FirstPage } from '../protocol/requests.ts'
+import { catalogRow, isRow } from '../protocol/rows.ts'
 import { withAskedWatermarks } from './asked-watermarks.ts'
 import { watermarkEntry } from './draft-watermark.ts'
 import type { HostLink } from './host-link.ts'
@@ -62,6 +63,8 @@ export class HostSource implements Source {
   private readonly limiter: ReadLimiter
   /** The snapshots of live results, by name. */
   private readonly snapshots = new Map<string | undefined, SnapshotReads>()
+  /** The versions of all snapshots that are held, by name. */
+  private readonly versions = new Map<string | undefined, number>()
   /** The last snapshot, if it expired before its reads were done. */
   private unfinished: SnapshotReads | undefined
   /** The newest version that the app has been shown, and its timeline. */
@@ -140,7 +143,23 @@ export class HostSource implements Source {
   scan(request: CoreScan): Promise<CorePage> {
     const snapshot = request.snapshot ?? request.continuation?.snapshot
     const ask = () => this.askForPage(request)
-    return this.snapshots.get(snapshot)?.scan(request, ask) ?? this.paced(snapshot, ask)
+    const reading = this.snapshots.get(snapshot)?.scan(request, ask) ?? this.paced(snapshot, ask)
+    const version = this.versions.get(snapshot)
+    if (version === undefined || request.from === undefined || !isRow(request.from)) return reading
+    return reading.catch(async error => {
+      // During a migration, a query is planned as a scan of all documents. The host defers that
+      // scan, and forbids it once the index is ready. In a new snapshot, the query gets a new plan.
+      if (!isHarmonyError(error, 'FORBIDDEN') || (await this.catalogVersion(snapshot, request)) <= version) throw error
+      throw new HarmonyError('SNAPSHOT_TOO_OLD', 'the indexes have changed since this snapshot; read again')
+    })
+  }
+
+  /** When the host's catalog has changed last. 0 if the host does not tell. */
+  private async catalogVersion(snapshot: string | undefined, { timeoutMs }: CoreScan): Promise<number> {
+    const ask = () => this.askForKeys([catalogRow], { ...locally, timeoutMs })
+    const entries = await this.paced(snapshot, ask).catch(() => undefined)
+    const entry = entries && new EntryReader(entries)
+    return entry?.next() ? entry.timestamp() : 0
   }
 
   /** Waits for rate limits. A read without a snapshot fails at once instead. */
@@ -236,12 +255,15 @@ export class HostSource implements Source {
     const { timeoutMs } = options
     const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
     this.see(version)
-    return { name: nameOf(state, this.link), version: versionOf(version as never) }
+    const name = nameOf(state, this.link)
+    this.versions.set(name, version)
+    return { name, version: versionOf(version as never) }
   }
 
   release(snapshot: string): void {
     const reads = this.snapshots.get(snapshot)
     this.snapshots.delete(snapshot)
+    this.versions.delete(snapshot)
     if (reads?.state === 'expired') this.unfinished = reads
     if (reads !== undefined) reads.state = 'released'
     const { state, connectionId } = stateOf(snapshot)

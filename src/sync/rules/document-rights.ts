@@ -6,7 +6,13 @@
 import { type ByteRange, compareBytes, concatBytes, equalBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
-import { decodeCatalog, indexIn, type StoredCollection, type StoredIndex } from '../../collections/format/catalog.ts'
+import {
+  decodeCatalog,
+  indexIn,
+  newIndex,
+  type StoredCollection,
+  type StoredIndex,
+} from '../../collections/format/catalog.ts'
 import {
   behindAll,
   catalogKey,
@@ -22,6 +28,7 @@ import { type StoredBytes, storedFields } from '../../collections/format/stored-
 import { isMisfit } from '../../collections/query/misfits.ts'
 import type { DeclaredIndex, Definition } from '../../collections/schema/definitions.ts'
 import { titleOf } from '../../collections/totals/shares.ts'
+import { formerOf } from '../../collections/write/write.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
@@ -210,6 +217,23 @@ export class DocumentRights {
     if (owner.index !== undefined) return this.opensEntries(owner, key)
     const fields = storedFields(stored, owner.definition.name)
     return entriesIn(this.indexesOf(owner).named, fields, key.subarray(prefixBytes)).length > 0
+  }
+
+  /**
+   * Whether a hidden document will be readable once the host has migrated it, and has added the
+   * indexes that the rules name. So this tells a guest nothing of the documents of others (U12).
+   */
+  async mayReadLater(key: Uint8Array, stored: StoredBytes): Promise<boolean> {
+    const owner = this.documents.ownerOf(key)
+    const scopes = owner && this.scopes.get(owner.definition.name)
+    if (owner === undefined || typeof scopes !== 'object' || this.documents.isBuildStuck()) return false
+    const declared = [...new Set(scopes.map(({ index }) => index))].map(named => {
+      const index = indexIn(owner.collection, named) ?? newIndex(0, named, 'building')
+      const own = scopes.filter(scope => scope.index === named)
+      return { index, prefixes: prefixesIn(index, own) }
+    })
+    const fields = await formerOf(stored, owner.definition, true)
+    return fields !== undefined && entriesIn(declared, fields, key.subarray(prefixBytes)).length > 0
   }
 
   /** False also for rows that are no sums. */

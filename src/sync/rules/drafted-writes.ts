@@ -32,7 +32,7 @@ import { restoring } from './document-rights.ts'
 import type { HostDocuments } from './host-documents.ts'
 import type { ReadRights } from './read-rights.ts'
 
-interface Drafted {
+export interface Drafted {
   readonly collection: string
   readonly write: DraftedWrite
   readonly request: CallRequest
@@ -121,6 +121,8 @@ export async function runDraft(
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
   // U12: a document that is forbidden to the guest counts as absent.
   const found = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
+  if (entry !== found && draft.kind !== 'insert' && (await rights.documents?.mayReadLater(key, entry!)))
+    throw new ForGuest(new HarmonyError('TIMEOUT', `"${definition.name}" is being migrated; retry later`))
   const stored = before === undefined ? found : before.type === 'put' ? wholeOf(before.value) : undefined
   // Otherwise the delete of a document that was on the screen would commit without effect.
   const deletesSeen = draft.kind === 'delete' && !draft.isUnseen

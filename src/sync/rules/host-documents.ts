@@ -55,6 +55,8 @@ const local = { ...storeReads, consistency: 'local' } as const
 export class HostDocuments {
   readonly definitions: readonly Definition[]
   readonly misfits: Misfits
+  /** As in `SpaceDocuments`. */
+  readonly isBuildStuck: () => boolean
   private readonly core: Data
   private readonly memory: CatalogMemory
   private owners: ReadonlyMap<number, RowOwner> = new Map()
@@ -63,9 +65,10 @@ export class HostDocuments {
   numbering: object = {}
 
   /** @throws VALIDATION */
-  constructor(core: Data, collections: CollectionDefinitions) {
+  constructor(core: Data, collections: CollectionDefinitions, isBuildStuck = () => false) {
     provideTextRules(textRules)
     this.core = core
+    this.isBuildStuck = isBuildStuck
     this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
     this.definitions = definitionsOf(collections)

@@ -163,6 +163,12 @@ export interface Rules {
    * In strict rules each has `args`, and `args: null` takes no argument.
    */
   readonly calls?: object
+  /**
+   * `refuse` applies `keepMutators` to `db.call`: if a page is older than a migration that does not
+   * keep the function, its call fails with `VERSION_MISMATCH`. Set it in each new app. Default:
+   * `run`, with a warning.
+   */
+  readonly outdatedCalls?: 'run' | 'refuse'
   /** Transactions that `tx.schedule` runs later, by name. Each takes effect once. */
   readonly jobs?: TimerCode<NoNames>['jobs']
   /** As `jobs`, but for the outside world: they run outside of a transaction, at least once. */
@@ -222,6 +228,7 @@ const ruleNames: { readonly [Name in keyof Required<Rules>]: 1 } = {
   presence: 1,
   collections: 1,
   calls: 1,
+  outdatedCalls: 1,
   jobs: 1,
   actions: 1,
   logins: 1,
@@ -289,6 +296,8 @@ export function checkedRules(rules: Rules): Rules {
     if (typeof allow !== 'function') throw invalid(`write.${name}.allow must be a function, not ${shown(allow)}`)
   }
   for (const [name, call] of Object.entries(record(calls, 'calls'))) assertCall(name, call)
+  if (![undefined, 'run', 'refuse'].includes(rules.outdatedCalls))
+    throw invalid(`outdatedCalls must be 'run' or 'refuse', not ${shown(rules.outdatedCalls)}`)
   for (const [name, login] of Object.entries(record(logins, 'logins'))) {
     const names = { issuer: 1, audience: 1, authorizedParties: 1, jwks: 1 }
     const { issuer, audience, authorizedParties = [], jwks } = optionsOf(login, names, `logins.${name}`)

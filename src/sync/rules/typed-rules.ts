@@ -312,7 +312,7 @@ export type DefineRules = <
   Given extends keyof Rules = keyof Rules,
   Erased = never,
 >(
-  rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
+  rules: Pick<Rules, 'version' | 'outdatedCalls' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
     readonly [Name in Given]?: unknown
   } & {
     /**

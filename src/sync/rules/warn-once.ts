@@ -9,7 +9,7 @@ export function warnOnce({ rules, report }: RulesHost, text: string, topic = tex
 }
 
 /** For what also happens to correct code, and so must not reach `onError`. */
-export function printOnce({ rules, print }: RulesHost, text: string): void {
+export function printOnce({ rules, print }: Pick<RulesHost, 'rules' | 'print'>, text: string): void {
   if (isFirst(rules, text)) print?.(text)
 }
 

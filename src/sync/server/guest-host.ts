@@ -142,7 +142,8 @@ export class GuestHost implements OpenRoom {
         return { guests: this, release: () => {} }
       },
     }
-    this.documents = rules.collections && new HostDocuments(core, rules.collections)
+    const isBuildStuck = (): boolean => spaceRefOf(db).documents?.()?.isBuildStuck() === true
+    this.documents = rules.collections && new HostDocuments(core, rules.collections, isBuildStuck)
     assertKeepMutators(this.documents?.definitions ?? [], rules.calls)
     this.db = db
     const inForce = { version: rules.version, hash: gateway.rulesHash }
@@ -264,7 +265,7 @@ export class GuestHost implements OpenRoom {
         if (documents.isBuilt) return
         // If the level cannot rise, there is nothing to wait for.
         await requireLevelIn(core, documents.level, untilMs - clock.now())
-        if (spaceRefOf(this.db).documents?.()?.isBuildStuck()) return
+        if (documents.isBuildStuck()) return
         await pause(clock, pauseMs)
       }
     } catch {

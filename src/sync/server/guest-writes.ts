@@ -38,13 +38,15 @@ import { GuestAdditions, refusedAddition, sumOfWrite } from '../rules/additions.
 import { checkConditions } from '../rules/conditions.ts'
 import { restoring } from '../rules/document-rights.ts'
 import { DocumentWrites, type DocumentWritesHost } from '../rules/document-writes.ts'
-import { asRefusal, writeOfDraft } from '../rules/drafted-writes.ts'
+import { asRefusal, type Drafted, writeOfDraft } from '../rules/drafted-writes.ts'
 import { writeOfIntent } from '../rules/intents.ts'
 import type { GuestLimits } from '../rules/limits.ts'
-import { noRights, type ReadRule } from '../rules/read-rule.ts'
+import { admitDirectCall } from '../rules/outdated-calls.ts'
+import { failedRights, noRights, type ReadRule } from '../rules/read-rule.ts'
 import type { Write } from '../rules/ruled-write.ts'
-import { hasMembers, type Rules } from '../rules/rules.ts'
+import { hasMembers, type RulesHost } from '../rules/rules.ts'
 import { concealed } from '../rules/total-refusals.ts'
+import { printOnce } from '../rules/warn-once.ts'
 import type { WriteRules } from '../rules/write-rules.ts'
 import { type Caller, deriveIds, recordOf } from './call-ids.ts'
 import { assertPrediction, watchInserts } from './call-inserts.ts'
@@ -63,12 +65,11 @@ import { WorkTime, type WorkTimeHost } from './work-time.ts'
 import { type Author, type PendingWrite, type Unacknowledged, WriteLedger } from './write-ledger.ts'
 import { footprintOf, type Turn, type WriteTurns } from './write-turns.ts'
 
-export interface WritesHost extends DocumentWritesHost, WorkTimeHost {
+export interface WritesHost extends DocumentWritesHost, WorkTimeHost, Pick<RulesHost, 'rules' | 'print'> {
   readonly db: Pick<Database, 'begin'>
   /** The core under `db`. */
   readonly core: Pick<Data, 'timeline' | 'getMany'>
   readonly clock: Pick<Clock, 'now' | 'wall' | 'after'>
-  readonly rules: Pick<Rules, 'access'>
   readonly writeRules: WriteRules
   readonly calls: GuestCalls
   readonly sealed: SealedRows
@@ -139,6 +140,8 @@ const repeated: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFLICT', 'SNAPSH
 const attemptsMax = 30
 /** Per connection. A page of 0.3 sends one write and one call at a time, and repeats late ones. */
 const pendingMax = 8
+const lostToRead =
+  'a draft was refused for good while the rule "read" was failing for its guest. To let drafts wait until such a bug is fixed, also run that function in "access"'
 
 export class GuestWrites {
   private readonly host: WritesHost
@@ -411,29 +414,38 @@ export class GuestWrites {
   ): Promise<Called | undefined> {
     const { rules, readRule } = this.host
     const isMember = hasMembers(rules) && (await readRule.admits(this.writer.who, tx)) === 'member'
-    const { rights } = this.writer
     if (request.type === 'write' && isIntent(request)) return this.applyIntent(tx, request, isMember)
     if (request.type === 'write') return void (await this.applyChecked(tx, request, isMember))
     if (isMember && request.name === returnCall) return { result: await this.host.sealed.takeBack(tx, request) }
     const builtIn = isDraft(request) && !this.host.calls.has(request.name) ? parseBuiltIn(request.name) : undefined
-    if (builtIn !== undefined) {
-      const { documents, limits } = this.host
-      if (request.record !== undefined) await assertPrediction(request, ledger)
-      const numbering = documents?.numbering
-      const { write, increments } = await writeOfDraft(
-        tx,
-        { ...builtIn, request },
-        documents,
-        await rights.in(tx.reads.version!, tx),
-      )
+    if (builtIn !== undefined) return this.applyBuiltIn(tx, { ...builtIn, request }, ledger, isMember)
+    if (isDraft(request)) this.recordDraft(tx, request, ledger)
+    return this.call(tx, request)
+  }
+
+  private async applyBuiltIn(
+    tx: CoreTransaction,
+    drafted: Drafted,
+    ledger: WriteLedger,
+    isMember: boolean,
+  ): Promise<undefined> {
+    const { documents, limits } = this.host
+    const { request } = drafted
+    if (request.record !== undefined) await assertPrediction(request, ledger)
+    const numbering = documents?.numbering
+    const rights = await this.writer.rights.in(tx.reads.version!, tx)
+    try {
+      const { write, increments } = await writeOfDraft(tx, drafted, documents, rights)
       if (documents?.numbering !== numbering) throw new ForGuest(restoring())
       if (hasLongValue(write, limits)) throw tooLong(limits)
       await this.applyChecked(tx, write, isMember).catch(asRefusal)
       if (increments) this.recordDraft(tx, request, ledger)
-      return undefined
+    } catch (error) {
+      // The draft cannot wait: `read` may throw until a later draft of this user has run.
+      const isForbidden = error instanceof ForGuest && error.error.code === 'FORBIDDEN'
+      if (isForbidden && rights === failedRights && needsRights(this.host, drafted)) printOnce(this.host, lostToRead)
+      throw error
     }
-    if (isDraft(request)) this.recordDraft(tx, request, ledger)
-    return this.call(tx, request)
   }
 
   private async applyIntent(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<Called> {
@@ -460,7 +472,7 @@ export class GuestWrites {
       // A page without collections declares nothing.
       const refusal = refusalOfMutator(definitions, request.name, ofAuthor ? (fields ?? new Uint8Array()) : undefined)
       if (refusal !== undefined) throw new ForGuest(refusedBy(refusal.code, refusal.message))
-    }
+    } else admitDirectCall(this.host, definitions, request.name, fields)
     const kind = !isDraft(request) ? 'direct call' : ofAuthor ? 'draft' : 'unsigned draft'
     const author = AuthorFields.of(definitions, fields, kind)
     // Only a draft has been on a screen with ids of its own.
@@ -545,6 +557,11 @@ export class GuestWrites {
     await changed.write()
   }
 }
+
+/** A guest may insert what it cannot read. */
+const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boolean =>
+  write !== 'insert' ||
+  Object.values(rules.write ?? {}).some(rule => rule.collection === collection && rule.readableReferences)
 
 function endTurn(contest: Contest): void {
   contest.turn?.end()

@@ -157,7 +157,7 @@ test('a caught lookup fails a job, setUp, a draft and testRules', async () => {
   expect(await reported(2)).toEqual([failureAt('where.customer'), failureAt('where.customer')])
   expect(await host.db.get('done')).toBeUndefined()
 
-  const advice = 'in a lookup of "orders"; check the value first, or leave the condition out, as in { ...(id'
+  const advice = 'in a lookup of "orders"; check the value first, and refuse a user who lacks it: if (id'
   await expect(testHost({ ...strict, setUp: (tx: Transaction) => look(tx) })).rejects.toThrow(advice)
   const allow = (who: Who, _: unknown, read: Parameters<Look>[0]) => caught(read, emailOf(who)).then(() => true)
   const write = { type: 'put', key: 'a', value: 1 } as const

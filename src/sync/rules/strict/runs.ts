@@ -17,7 +17,8 @@ import { gapIn } from './conditions.ts'
 /** Only the operator sees it. */
 export class LookupError extends TypeError {}
 
-const advice = 'check the value first, or leave the condition out, as in { ...(id === undefined ? {} : { id }) }'
+const advice =
+  "check the value first, and refuse a user who lacks it: if (id === undefined) throw tx.abort('not allowed') in a call, return [] in read, or return false in other rules. Only for an optional filter, leave the condition out, as in { ...(id === undefined ? {} : { id }) }"
 
 class Run {
   private failure: LookupError | undefined

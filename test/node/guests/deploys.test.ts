@@ -1,0 +1,107 @@
+/** Open pages meet a new release of their app. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { IndexBuilder } from '../../../src/collections/maintenance/builder.ts'
+import { DocumentRights } from '../../../src/sync/rules/document-rights.ts'
+import { until } from '../../released/board-content.ts'
+import { Site } from '../../released/board-site.ts'
+import { type App, ada, deployed } from '../../released/deploy-site.ts'
+import { current } from '../any-build.ts'
+
+function start(options?: object) {
+  const site = new Site(mkdtempSync(join(tmpdir(), 'harmonydb-deploy-')))
+  onTestFinished(async () => {
+    await site.close()
+    rmSync(site.folder, { recursive: true })
+  })
+  return deployed({ harmony: current, site }, options)
+}
+
+describe('outdatedCalls', () => {
+  it.for(['guest', 'member'])('refuses only what an old %s calls and no migration keeps', async access => {
+    const app = await start({ outdatedCalls: 'refuse', access: () => access })
+    await app.deploy()
+    const old = await app.page(1)
+    const refusal = { code: 'VERSION_MISMATCH', retryable: false, message: expect.stringContaining('reload') }
+    const outcomes = await Promise.allSettled([old.call.kept!('kept'), old.call.write!('old')])
+    expect(outcomes).toMatchObject([{ status: 'fulfilled' }, { reason: refusal }])
+    expect(await app.text()).toBe('kept')
+    expect(app.events).not.toContain('outdated')
+    for (const db of [await app.page(2), await app.page(1, { collections: undefined })]) await db.call.write!('new')
+    const headers = { authorization: 'Bearer ada', 'content-type': 'application/json' }
+    await fetch(`${app.url}/rooms/home/calls/write`, { method: 'POST', headers, body: '"http"' })
+    expect(await app.text()).toBe('http')
+  })
+
+  it.for([undefined, 'run'])('warns once, and only if it is unset: %s', async outdatedCalls => {
+    const app = await start({ outdatedCalls })
+    await app.deploy()
+    const { call } = await app.page(1)
+    for (const name of ['write', 'write', 'kept', 'unknown']) await call[name]!('private').catch(() => {})
+    expect(app.warnings.filter(text => text.includes('outdatedCalls'))).toHaveLength(outdatedCalls ? 0 : 1)
+    expect(app.warnings.join()).not.toContain('private')
+  })
+
+  it.for([true, null, 'reject'])('cannot be %s', wrong => {
+    const define = () => current.defineRules({ version: 1, outdatedCalls: wrong as never })
+    expect(define).toThrow("outdatedCalls must be 'run' or 'refuse', not")
+  })
+})
+
+describe('during a long migration', () => {
+  it('the edit of a guest waits for its document', async () => {
+    const app = await start()
+    const finish = await app.deploySlowly()
+    const looks = vi.spyOn(DocumentRights.prototype, 'mayReadLater')
+    const draft = (await app.page(1)).draft.notes.update('own', { text: 'typed' })
+    await until('the host has deferred it', () => looks.mock.settledResults.some(({ value }) => value === true))
+    finish()
+    await draft.committed
+    expect(await app.text()).toBe('typed')
+  })
+
+  it('that edit is refused if the builder is stuck', async () => {
+    const app = await start()
+    await app.deploySlowly()
+    vi.spyOn(IndexBuilder.prototype, 'isStuck').mockReturnValue(true)
+    const draft = (await app.page(1)).draft.notes.update('own', { text: 'typed' })
+    await expect(draft.committed).rejects.toMatchObject({ cause: { code: 'ABSENT' } })
+  })
+
+  const query = { where: { user: ada } }
+  const reads: Record<string, (db: App) => Promise<unknown>> = {
+    find: db => db.collections.notes.find(query),
+    transaction: db => db.transaction(tx => tx.collections.notes.find(query)),
+  }
+  it.for(Object.keys(reads))('an allowed %s is planned again at its end', async name => {
+    const app = await start()
+    const finish = await app.deploySlowly()
+    const checks = vi.spyOn(DocumentRights.prototype, 'refusesRange')
+    const reading = reads[name]!(await app.page(2))
+    await until('the host has deferred it', () => checks.mock.results.some(({ value }) => value?.code === 'TIMEOUT'))
+    finish()
+    expect(await reading).toMatchObject([{ id: 'own' }])
+  })
+})
+
+it('the operator is warned once that a failing read has cost drafts', async () => {
+  const write = { notes: { collection: 'notes', allow: () => false } }
+  const app = await start({ read: () => Promise.reject(new Error('a bug')), write })
+  const { notes } = (await app.page(1)).draft
+  const count = () => app.warnings.filter(text => text.includes('"read"')).length
+  await notes.insert({ id: 'new', owner: ada, text: '' }).committed.catch(() => {})
+  expect(count()).toBe(0)
+  await Promise.allSettled([notes.update('own', { text: 'a' }).committed, notes.delete('own').committed])
+  expect(count()).toBe(1)
+})
+
+it.for(['alone', 'guest'])('K33 a mutator follows an earlier write that waits for a draft: %s', async way => {
+  const write = ({ collections }: App, text: string) => collections.notes.update('own', { text })
+  const db = await (await start()).page(1, way === 'alone' ? { cluster: undefined, mutators: { write } } : {})
+  const { notes } = db.collections
+  db.draft.notes.put({ id: 'own', owner: ada, text: 'draft' })
+  await Promise.all([notes.update('own', { text: 'direct' }), db.mutate.write('mutator').committed])
+  expect(await notes.get('own')).toMatchObject({ text: 'mutator' })
+})

@@ -1,0 +1,92 @@
+/** A hosted app of any build, whose second release renames `owner` to `user`. */
+import { onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import type { CollectionDefinition, Database, Transaction, Who } from '../../src/api/types.ts'
+import type { Setting } from './programs/program.ts'
+
+type Note = { id: string; text: string; owner?: string; user?: string }
+type Collections = Record<'notes' | 'news', CollectionDefinition<Note, Note, 'id'>>
+export type App = Database<Collections, { write: string; join: undefined }>
+
+export const ada = 'token:ada'
+const base = z.object({ id: z.string(), text: z.string() })
+const write = (tx: Transaction<Collections>, text: string) => tx.collections.notes.update('own', { text })
+
+export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'site'>, options: object = {}) {
+  const { collection, renameField, keepMutators } = harmony
+  const warnings: string[] = []
+  vi.spyOn(console, 'warn').mockImplementation(text => void warnings.push(text))
+  onTestFinished(() => void vi.restoreAllMocks())
+  let onFirstNote: (() => Promise<void>) | undefined
+  async function fits({ id }: { id: string }): Promise<boolean> {
+    if (id === 'first') await onFirstNote?.()
+    return id !== 'misfit'
+  }
+  const collectionsOf = (version: number) => ({
+    news: collection({ schema: base, key: 'id' }),
+    notes:
+      version === 1
+        ? collection({ schema: base.extend({ owner: z.string() }), key: 'id', indexes: { mine: ['owner'] } })
+        : collection({
+            schema: base.extend({ user: z.string() }).refine(fits),
+            key: 'id',
+            indexes: { mine: ['user'] },
+            migrations: { 2: [renameField('owner', 'user'), keepMutators('kept')] },
+          }),
+  })
+  const rulesOf = (version: number) => ({
+    version,
+    collections: collectionsOf(version),
+    authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
+    read: (who: Who) => ({ news: true, notes: { mine: [who.id] } }),
+    write: { notes: { collection: 'notes', allow: () => true } },
+    calls: { write, kept: write, join: (tx: Transaction) => tx.put('team', 'red') },
+    guests: { limits: { snapshots: 8, ruleMs: 60_000 } },
+    ...options,
+  })
+  const listener = await site.listen()
+  const start = (version: number) => site.host(harmony, 'host', { rules: rulesOf(version) } as never, listener)
+  let host = await start(1)
+  const use = <T>(work: (db: App) => Promise<T>) => host.use('home', db => work(db as unknown as App))
+  await host.rooms.create('home')
+  const owners = Object.entries({ first: 'bob', foreign: 'bob', own: ada })
+  await use(db => db.collections.notes.putMany(owners.map(([id, owner]) => ({ id, owner, text: '' }))))
+
+  async function deploy(): Promise<void> {
+    await host.close()
+    host = await start(2)
+  }
+
+  /** The host admits guests amid the migration, which stands still until the result is called. */
+  async function deploySlowly(): Promise<() => void> {
+    let finish = (): void => {}
+    const finished = new Promise<void>(resolve => (finish = resolve))
+    const now = performance.now.bind(performance)
+    const begun = new Promise<void>(resolve => {
+      onFirstNote = () => {
+        resolve()
+        return finished
+      }
+    })
+    await deploy()
+    const entering = page(2).catch(() => {})
+    await begun
+    // Skips the 30 seconds for which a host keeps guests waiting.
+    vi.spyOn(performance, 'now').mockImplementation(() => now() + 31_000)
+    await (await entering)?.close()
+    return finish
+  }
+
+  let pages = 0
+  const events: string[] = []
+  const page = (version: number, more: object = {}) =>
+    site.user<App>(harmony, `page ${pages++}`, listener, {
+      cluster: { host: listener.url, room: 'home', token: () => 'ada' },
+      collections: collectionsOf(version),
+      mutators: {},
+      onEvent: ({ type }: { type: string }) => void events.push(type),
+      ...more,
+    })
+  const text = async () => (await use(db => db.collections.notes.get('own')))?.text
+  return { url: listener.url, warnings, events, use, page, text, deploy, deploySlowly, stop: () => host.close() }
+}
