@@ -164,6 +164,8 @@ metadata:
     # A call may be this large. Controllers that are built on nginx allow 1 MiB by default.
     nginx.ingress.kubernetes.io/proxy-body-size: 20m
     nginx.org/client-max-body-size: 20m
+    # The controller of F5 passes on WebSockets only to the services that are named here.
+    nginx.org/websocket-services: harmonydb
 spec:
   tls:
     - hosts: [app.example]

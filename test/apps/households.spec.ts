@@ -7,10 +7,10 @@ import { click, expect, expectNothingUncaught, fill, isStored, labelled, reconne
 const status = (tab: Tab, text: string) => shows(tab, '[role=status]', text)
 const column = (tab: Tab, name: string, ...titles: readonly string[]) => shows(tab, `${labelled(name)} h3`, ...titles)
 
-async function signIn(tab: Tab, name: string, household: string): Promise<void> {
+async function signIn(tab: Tab, name: string, household: string, button = 'Come in'): Promise<void> {
   await fill(tab, '[name=name]', name)
   await fill(tab, '[name=household]', household)
-  await tab.press('Come in')
+  await tab.press(button)
 }
 
 async function add(tab: Tab, title: string): Promise<void> {
@@ -54,10 +54,13 @@ test('flatmates share a board, online and offline, until one moves out', async (
   const [ada, bob] = [await newTab(adaLine.url), await newTab(bobLine.url)]
 
   await test.step('a board for each household', async () => {
-    await signIn(ada, 'Ada', 'Elm Street')
+    await signIn(ada, 'Ada', 'Elm Street', 'New board')
     await add(ada, 'Dishes')
     await add(ada, 'Bins')
     await signIn(bob, 'Bob', 'Oak Lane')
+    await shows(bob, 'h2', 'There is no such board')
+    await bob.press('Sign out')
+    await signIn(bob, 'Bob', 'Oak Lane', 'New board')
     await add(bob, 'Pack boxes')
     await column(bob, 'To do', 'Pack boxes')
     await shows(bob, '.waits')
@@ -159,7 +162,7 @@ test('its rules pass their tests, and it compiles against the packed types @once
 test('npm run dev has the host, too @deep', async ({ app, newDevice, newTab }) => {
   await app.start('dev')
   const tab = await newTab((await newDevice()).url)
-  await signIn(tab, 'Ada', 'Elm Street')
+  await signIn(tab, 'Ada', 'Elm Street', 'New board')
   await add(tab, 'Dishes')
   await status(tab, 'Online')
   await shows(tab, '.waits')

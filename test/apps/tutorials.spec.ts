@@ -256,8 +256,10 @@ test('logins and rules let an owner invite and remove a user @once', async ({ tu
     // The service worker answers with the first app while the server is slow.
     await expect(async () => {
       await ada.goto('/')
-      await says(ada, 'Signed in as ada')
+      await says(ada, 'New list')
     }).toPass({ timeout: 120_000 })
+    await ada.getByRole('link', { name: 'New list' }).click()
+    await says(ada, 'Signed in as ada')
     await add(ada, 'Bread', 'Milk')
   })
 

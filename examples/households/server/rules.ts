@@ -6,6 +6,7 @@ import { collections } from '../src/schema.ts'
 export default defineRules({
   version: 1,
   strict: true,
+  outdatedCalls: 'refuse',
   collections,
 
   // STAND-IN: the token is a name, and anybody can claim any name. For a real login, put this in

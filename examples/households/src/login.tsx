@@ -7,6 +7,8 @@ import { useState } from 'react'
 export interface Session {
   name: string
   household: string
+  /** The user has asked for a new board. A reload must not create a deleted one again. */
+  isNew?: boolean
 }
 
 export const token = ({ name }: Session) => name
@@ -16,7 +18,7 @@ export const nameIn = (form: FormData, field: string) => String(form.get(field))
 export function useSession() {
   const [session, setSession] = useState<Session | null>(() => JSON.parse(localStorage.session ?? 'null'))
   const remember = (next: Session | null) => {
-    localStorage.session = JSON.stringify(next)
+    localStorage.session = JSON.stringify(next, ['name', 'household'])
     setSession(next)
   }
   return [session, remember] as const
@@ -24,7 +26,11 @@ export function useSession() {
 
 export function SignIn({ onDone }: { onDone: (session: Session) => void }) {
   const enter = (form: FormData) =>
-    onDone({ name: nameIn(form, 'name'), household: nameIn(form, 'household').replaceAll(' ', '-') })
+    onDone({
+      name: nameIn(form, 'name'),
+      household: nameIn(form, 'household').replaceAll(' ', '-'),
+      isNew: form.has('new'),
+    })
   return (
     <form className="panel stack alone" action={enter}>
       <h1>Households</h1>
@@ -45,7 +51,10 @@ export function SignIn({ onDone }: { onDone: (session: Session) => void }) {
       <button type="submit" className="primary">
         Come in
       </button>
-      <small>The first to enter a household owns it. This login is a stand-in: it asks for no password.</small>
+      <button type="submit" name="new" value="yes">
+        New board
+      </button>
+      <small>You own the boards that you create. This login is a stand-in: it asks for no password.</small>
     </form>
   )
 }

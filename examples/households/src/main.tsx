@@ -27,7 +27,7 @@ function Entrance({ session, signOut }: Visit) {
   const home = useDatabase([session], onEvent =>
     openDatabase<typeof rules>({
       name: copyOf(session),
-      cluster: { host: '/db', room: session.household, token: () => token(session), create: true },
+      cluster: { host: '/db', room: session.household, token: () => token(session), create: session.isNew === true },
       collections,
       offline: true,
       onEvent,
@@ -53,6 +53,12 @@ function Entrance({ session, signOut }: Visit) {
         </Notice>
       )
     case 'failed':
+      if (home.error.code === 'ABSENT')
+        return (
+          <Notice title="There is no such board" button="Sign out" onClick={signOut}>
+            Check the name of your household, or choose “New board”.
+          </Notice>
+        )
       return (
         <Notice title="The door is closed" button="Sign out" onClick={signOut}>
           {home.error.code === 'FORBIDDEN' ? `Ask the owner to add “${session.name}”, and reload.` : home.error.message}
@@ -93,9 +99,9 @@ function Home({ db, session, signOut }: Visit & { db: Db }) {
       </header>
       <div className="home">
         <main className="stack">
-          {refused.map(({ id, reason, dismiss }) => (
+          {refused.map(({ id, code, dismiss }) => (
             <p key={id} role="alert" className="row">
-              Not saved: {reason}{' '}
+              Not saved: {code === 'ABSENT' ? 'the card was deleted.' : 'that change is not allowed.'}{' '}
               <button type="button" onClick={dismiss}>
                 OK
               </button>

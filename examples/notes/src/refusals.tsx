@@ -3,14 +3,14 @@ import type { Draft } from 'harmonydb'
 import { useLive } from 'harmonydb/react'
 import type { Db, Note } from './schema.ts'
 
-const updateOf = (draft: Draft) => draft.args as { id?: string; change?: Partial<Note> }
+const writeOf = (draft: Draft) => draft.args as { id?: string; change?: Partial<Note>; document?: Note }
 
 /** A reload can leave a refusal for each keystroke, so a field's refusals share one notice. */
 export function Refusals({ db }: { db: Db }) {
   const refused = useLive(db.drafts)?.filter(draft => draft.state === 'refused') ?? []
   const notices = new Map<string, Draft[]>()
   for (const draft of refused) {
-    const { id, change } = updateOf(draft)
+    const { id, change } = writeOf(draft)
     const subject = change ? `${id} ${Object.keys(change)}` : draft.id
     notices.set(subject, [...(notices.get(subject) ?? []), draft])
   }
@@ -19,12 +19,15 @@ export function Refusals({ db }: { db: Db }) {
 
 function Notice({ drafts }: { drafts: Draft[] }) {
   const newest = drafts.at(-1)!
-  const { change = {} } = updateOf(newest)
-  const text = Object.values(change).flat().join(' ')
+  const { change, document } = writeOf(newest)
+  const text = Object.values(change ?? [document?.title, document?.body])
+    .flat()
+    .join(' ')
+    .trim()
   return (
     <aside role="alert" className="panel row refusal">
       <p className="grow">
-        Not saved: {newest.code === 'ABSENT' ? 'the note was deleted.' : newest.reason}
+        Not saved: {newest.code === 'ABSENT' ? 'the note was deleted.' : 'please try again.'}
         {text && <q>{text}</q>}
       </p>
       <button type="button" onClick={() => drafts.map(draft => draft.dismiss())}>

@@ -175,7 +175,7 @@ const visits: Record<string, (page: Page, show: Show) => Promise<void>> = {
         <button onClick={() => db.cluster.share({ via: '${server.url}/signal', witness: true })}>Share</button>`)
       await expect(page.getByRole('status')).toHaveText('Only on this device')
       await add('Milk')
-      await expect(page.getByRole('alert')).toHaveText(['That is already on the list. OK'])
+      await expect(page.getByRole('alert')).toHaveText(['That is already on the list. Milk OK'])
       await page.getByText('OK').click()
       await expect(page.getByRole('alert')).toHaveCount(0)
 
