@@ -61,19 +61,19 @@ export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'sit
   async function deploySlowly(): Promise<() => void> {
     let finish = (): void => {}
     const finished = new Promise<void>(resolve => (finish = resolve))
-    const now = performance.now.bind(performance)
     const begun = new Promise<void>(resolve => {
       onFirstNote = () => {
         resolve()
         return finished
       }
     })
+    const methods = await use(async db => Object.getPrototypeOf(db.collections.notes))
     await deploy()
-    const entering = page(2).catch(() => {})
+    const entering = page(2).then(db => db.collections.news.get('any'))
     await begun
-    // Skips the 30 seconds for which a host keeps guests waiting.
-    vi.spyOn(performance, 'now').mockImplementation(() => now() + 31_000)
-    await (await entering)?.close()
+    // A host keeps guests waiting for 30 seconds, or until one of its looks at the progress fails.
+    vi.spyOn(methods, 'find').mockRejectedValueOnce(new Error('no more waiting'))
+    await entering
     return finish
   }
 

@@ -101,7 +101,8 @@ it.for(['alone', 'guest'])('K33 a mutator follows an earlier write that waits fo
   const write = ({ collections }: App, text: string) => collections.notes.update('own', { text })
   const db = await (await start()).page(1, way === 'alone' ? { cluster: undefined, mutators: { write } } : {})
   const { notes } = db.collections
-  db.draft.notes.put({ id: 'own', owner: ada, text: 'draft' })
+  await db.draft.notes.put({ id: 'own', owner: ada, text: '' }).committed
+  db.draft.notes.update('own', { text: 'draft' })
   await Promise.all([notes.update('own', { text: 'direct' }), db.mutate.write('mutator').committed])
   expect(await notes.get('own')).toMatchObject({ text: 'mutator' })
 })

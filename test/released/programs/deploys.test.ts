@@ -57,7 +57,8 @@ testProgram('0.7', 'a mutator and an earlier write behind a draft may await each
   const mutators = { write: () => writing, join() {} }
   const db = await (await deployed(setting)).page(1, { cluster: undefined, mutators })
   const { notes } = db.collections
-  db.draft.notes.put({ id: 'own', owner: ada, text: 'a' })
+  await notes.put({ id: 'own', owner: ada, text: '' })
+  db.draft.notes.update('own', { text: 'a' })
   writing = notes.update('own', { text: 'b' }, patient)
   await db.mutate.write('').committed
 
