@@ -1,15 +1,17 @@
 /** A hosted app of any build, whose second release renames `owner` to `user`. */
 import { onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
-import type { CollectionDefinition, Database, Transaction, Who } from '../../src/api/types.ts'
-import type { Setting } from './programs/program.ts'
+import type { Database, Transaction, Who } from '../../src/api/types.ts'
+import type { Package, Setting } from './programs/program.ts'
 
-type Note = { id: string; text: string; owner?: string; user?: string }
-type Collections = Record<'notes' | 'news', CollectionDefinition<Note, Note, 'id'>>
+const base = z.object({ id: z.string(), text: z.string() })
+/** Its type also fits the notes of both releases. */
+const newsOf = ({ collection }: Package) =>
+  collection({ schema: base.extend({ owner: z.string().optional(), user: z.string().optional() }), key: 'id' })
+type Collections = Record<'notes' | 'news', ReturnType<typeof newsOf>>
 export type App = Database<Collections, { write: string; join: undefined }>
 
 export const ada = 'token:ada'
-const base = z.object({ id: z.string(), text: z.string() })
 const write = (tx: Transaction<Collections>, text: string) => tx.collections.notes.update('own', { text })
 
 export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'site'>, options: object = {}) {
@@ -23,7 +25,7 @@ export async function deployed({ harmony, site }: Pick<Setting, 'harmony' | 'sit
     return id !== 'misfit'
   }
   const collectionsOf = (version: number) => ({
-    news: collection({ schema: base, key: 'id' }),
+    news: newsOf(harmony),
     notes:
       version === 1
         ? collection({ schema: base.extend({ owner: z.string() }), key: 'id', indexes: { mine: ['owner'] } })

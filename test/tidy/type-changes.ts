@@ -45,6 +45,8 @@ function firstOf<T>(items: Iterable<T>, compare: (item: T, index: number) => Cha
 const membersOf = (type: ts.Type): readonly ts.Type[] => (type.isUnion() ? type.types : [type])
 const objectFlagsOf = (type: ts.Type): number =>
   type.flags & TypeFlags.Object ? (type as ts.ObjectType).objectFlags : 0
+const isKeyOf = (node: ts.TypeNode | undefined): node is ts.TypeOperatorNode =>
+  node !== undefined && ts.isTypeOperatorNode(node) && node.operator === ts.SyntaxKind.KeyOfKeyword
 const isOptional = (member: ts.Symbol): boolean => (member.flags & SymbolFlags.Optional) !== 0
 const has = ({ valueDeclaration }: ts.Symbol, modifier: ts.ModifierFlags): boolean =>
   valueDeclaration !== undefined && (ts.getCombinedModifierFlags(valueDeclaration) & modifier) !== 0
@@ -99,6 +101,8 @@ class Comparison {
   }
 
   private nodes(then: ts.TypeNode | undefined, now: ts.TypeNode | undefined): Change {
+    // A type parameter that ranges over the keys of a type follows its new optional members.
+    if (isKeyOf(then) && isKeyOf(now)) return this.nodes(then.type, now.type)
     const typeOf = (node?: ts.TypeNode) =>
       node ? this.checker.getTypeFromTypeNode(node) : this.checker.getUnknownType()
     return this.types(typeOf(then), typeOf(now))

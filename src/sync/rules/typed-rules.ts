@@ -312,7 +312,7 @@ export type DefineRules = <
   Given extends keyof Rules = keyof Rules,
   Erased = never,
 >(
-  rules: Pick<Rules, 'version' | 'outdatedCalls' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
+  rules: Pick<Rules, 'version' | 'logins' | 'authenticate' | 'guests' | 'members'> & {
     readonly [Name in Given]?: unknown
   } & {
     /**
@@ -324,6 +324,8 @@ export type DefineRules = <
     readonly claims?: StandardSchemaV1<unknown, Claims>
     /** Admits users without a token: `true`, or the calls that they may make over HTTP. */
     readonly visitors?: V
+    /** `refuse` applies `keepMutators` to the `db.call` of old pages. Default: `run`. */
+    readonly outdatedCalls?: 'run' | 'refuse'
     readonly collections?: C & Referring<C>
     readonly create?: (who: User<Strict, Claims, V>, room: string) => unknown
     readonly access?:
