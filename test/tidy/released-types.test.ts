@@ -49,6 +49,7 @@ describe('a planted change', () => {
     ['interface A { b(c: 1« | 2»»): void }', 'A.b(c) has lost or changed 2'],
     ['interface A { on?(hear: (c: 1«» | 2») => void): void }', 'A.on(hear)(c) has gained 2'],
     ['interface A { a: 1; «b?: 1»» }', 'A.b is gone'],
+    ['type A<K extends keyof { a: 1; «b?: 1»» }> = K[]', 'A<K>.b is gone'],
     ['interface A { a: 1; «»b(): void» }', 'A.b is new, and not optional'],
     ['interface A { b«?»»: 1 }', 'A.b has become required'],
     ['interface A { «»readonly» b: 1 }', 'A.b has become readonly'],

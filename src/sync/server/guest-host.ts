@@ -63,6 +63,7 @@ export type { Destination } from './way-in.ts'
 /** How long a host waits for new indexes before it admits guests. */
 const buildMs = 30_000
 const pauseMs = 100
+const resumeMs = 1_000
 
 export interface GuestRoomOptions {
   /** The database, opened with the collections of the rules. */
@@ -113,6 +114,7 @@ export class GuestHost implements OpenRoom {
   private readonly outdated = new Set<string>()
   /** The timeline in which the rules of this host are in force. */
   private admitsTo: { readonly timeline: string | undefined } | undefined
+  private cancelResume: (() => void) | undefined
   private isClosed = false
 
   /** @throws VALIDATION */
@@ -245,6 +247,7 @@ export class GuestHost implements OpenRoom {
 
   close(): void {
     this.isClosed = true
+    this.cancelResume?.()
     this.admitsTo = undefined
     this.guard.close()
     this.oldRows.close()
@@ -271,6 +274,17 @@ export class GuestHost implements OpenRoom {
     } catch {
       // The guard tries again, and reports what is wrong.
     }
+    this.keepBuilding(documents)
+  }
+
+  /**
+   * A timeout interrupts a build until the next call of a collection, and guests' reads make none.
+   */
+  private keepBuilding(documents: HostDocuments): void {
+    if (this.isClosed) return
+    this.cancelResume = this.host.clock.after(resumeMs, () => {
+      if (!documents.isBuilt && !documents.isBuildStuck()) this.keepBuilding(documents)
+    })
   }
 
   private async loadDocuments(): Promise<void> {

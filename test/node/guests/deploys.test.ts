@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { HarmonyError } from '../../../src/base/errors.ts'
+import { Background } from '../../../src/collections/maintenance/background.ts'
 import { IndexBuilder } from '../../../src/collections/maintenance/builder.ts'
 import { DocumentRights } from '../../../src/sync/rules/document-rights.ts'
 import { until } from '../../released/board-content.ts'
@@ -71,6 +73,16 @@ describe('during a long migration', () => {
   })
 
   const query = { where: { user: ada } }
+  it('the host resumes after a timeout, although its guests only read', async () => {
+    const app = await start()
+    const finish = await app.deploySlowly()
+    const live = (await app.page(2)).collections.notes.live(query)
+    live.subscribe(() => {})
+    vi.spyOn(Background.prototype, 'writeCatalog').mockRejectedValueOnce(new HarmonyError('TIMEOUT', 'too slow'))
+    finish()
+    await expect.poll(() => live.current).toMatchObject([{ id: 'own' }])
+  })
+
   const reads: Record<string, (db: App) => Promise<unknown>> = {
     find: db => db.collections.notes.find(query),
     transaction: db => db.transaction(tx => tx.collections.notes.find(query)),
