@@ -2,7 +2,7 @@
 
 import type { Collection, DocumentWriteOptions, QueryWriteOptions, WrittenDocument } from '../api/collection-types.ts'
 import type { Live, ReadOptions } from '../api/types.ts'
-import { isHarmonyError } from '../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { documentWriteNames, optionsOf } from '../core-ports/option-names.ts'
 import { idempotencyKeyOf, invalid, signalOf, timeoutOf } from '../core-ports/options.ts'
@@ -307,8 +307,10 @@ export class DocumentCollection extends Handle implements Collection<Fields, Fie
       } catch (error) {
         // A snapshot ends with the tab that holds the database, or with a guest's connection. The
         // caller has asked for no snapshot, so any other state will do.
-        if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD') || left === 0 || timeoutClock(core.clock).now() >= untilMs)
-          throw error
+        if (!isHarmonyError(error, 'SNAPSHOT_TOO_OLD')) throw error
+        if (left > 0 && timeoutClock(core.clock).now() < untilMs) continue
+        if (!isGuest || !catalogs.newest?.catalog.collections.some(({ isMigrating }) => isMigrating)) throw error
+        throw new HarmonyError('TIMEOUT', 'this query has waited for a migration; retry', { cause: error })
       } finally {
         await state.close()
       }

@@ -150,7 +150,8 @@ export class HostSource implements Source {
       // During a migration, a query is planned as a scan of all documents. The host defers that
       // scan, and forbids it once the index is ready. In a new snapshot, the query gets a new plan.
       if (!isHarmonyError(error, 'FORBIDDEN') || (await this.catalogVersion(snapshot, request)) <= version) throw error
-      throw new HarmonyError('SNAPSHOT_TOO_OLD', 'the indexes have changed since this snapshot; read again')
+      const message = 'the indexes have changed since this snapshot; read again'
+      throw new HarmonyError('SNAPSHOT_TOO_OLD', message, { retryable: true })
     })
   }
 
