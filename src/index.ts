@@ -14,7 +14,14 @@ export { type ErrorCode, HarmonyError, type Issue, isHarmonyError } from './base
 export { generateSecret as secretFrom } from './base/secret.ts'
 export { readSlotEntry, readStoredPeer } from './cluster/adopted-replica.ts'
 export { collection } from './collections/define.ts'
-export { convertField, deriveFields, dropField, keepMutators, renameField } from './collections/migrations/define.ts'
+export {
+  addField,
+  convertField,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from './collections/migrations/define.ts'
 export { arrayRemove, arrayUnion, editText, increment, patch } from './collections/operators.ts'
 export { anyOf } from './collections/query/any-of.ts'
 export { shareDecodedBlobs } from './core-ports/encoding/blobs.ts'

@@ -9,6 +9,7 @@ import type { WitnessOptions } from './witness/options.ts'
 
 export type * from '../../src/api/types.ts'
 export {
+  addField,
   anyOf,
   arrayRemove,
   arrayUnion,

@@ -1,7 +1,7 @@
 /** The public types of the steps that an app declares in the option `migrations`. */
 
 /**
- * One step of a migration. Create it with `renameField`, `dropField`, `convertField`,
+ * One step of a migration. Create it with `addField`, `renameField`, `dropField`, `convertField`,
  * `deriveFields` or `keepMutators`.
  */
 export interface MigrationStep {

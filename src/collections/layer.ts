@@ -14,8 +14,8 @@ import { newDraft } from './drafted/new-draft.ts'
 import { RecentDocuments } from './drafted/recent-documents.ts'
 import { insertedAtOnce, targetOf, updatedAtOnce } from './drafted/target.ts'
 import { rowLayoutOf } from './format/row-layout.ts'
-import { migrationWarnings } from './migrations/declared.ts'
 import { assertKeepMutators, refusalOfMutator } from './migrations/kept-mutators.ts'
+import { migrationWarnings } from './migrations/warnings.ts'
 import { encodeFields } from './schema/declared-fields.ts'
 import { type Definition, definitionsOf } from './schema/definitions.ts'
 import { MigrationMemories } from './schema/migration-memory.ts'
@@ -30,6 +30,7 @@ const warningsMax = 100
 /**
  * @param onEvent Called with `duplicate` events.
  * @param builds False for guests: the host builds indexes, and migrates documents.
+ * @param print A host passes only this: the other warnings may quote its users.
  * @throws VALIDATION for a wrong definition.
  */
 export function collectionLayer<C extends CollectionDefinitions>(
@@ -37,20 +38,21 @@ export function collectionLayer<C extends CollectionDefinitions>(
   onEvent: (event: DatabaseEvent) => void = () => {},
   builds = true,
   onWarning?: (message: string) => void,
+  print = onWarning && onceEach(onWarning),
 ): CollectionLayer<C> {
+  const warn = onWarning && onceEach(onWarning)
+  const definitions = definitionsOf(given, builds, print).map(one => ({ ...one, warn, report: reporterTo(onEvent) }))
+  if (warn !== undefined) for (const message of migrationWarnings(definitions)) warn(message)
+  return layerOf(definitions, onEvent, builds)
+}
+
+function onceEach(onWarning: (message: string) => void): (message: string) => void {
   const warned = new Set<string>()
-  const warn = (message: string): void => {
+  return message => {
     if (warned.has(message) || warned.size === warningsMax) return
     warned.add(message)
-    onWarning?.(message)
+    onWarning(message)
   }
-  const definitions = definitionsOf(given, builds).map(one => ({
-    ...one,
-    warn: onWarning && warn,
-    report: reporterTo(onEvent),
-  }))
-  for (const message of migrationWarnings(definitions)) warn(message)
-  return layerOf(definitions, onEvent, builds)
 }
 
 function reporterTo(onEvent: (event: DatabaseEvent) => void): NonNullable<Definition['report']> {

@@ -13,6 +13,7 @@ import { createLivePage } from '../live/live-page.ts'
 import type { LocalCore } from '../peer-core/local-core.ts'
 import { LimitError } from '../sync/protocol/errors.ts'
 import type { Rules } from '../sync/rules/rules.ts'
+import { printOnce } from '../sync/rules/warn-once.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Hibernation } from './hibernation.ts'
 import type { HostKeys } from './host-keys.ts'
@@ -51,6 +52,7 @@ export interface RoomHost {
   countCorruption(): void
   refused(error: LimitError): LimitError
   report(error: unknown, room?: string): void
+  print(warning: string): void
 }
 
 /** How long a room that stops waits for the answers to its writes. */
@@ -130,8 +132,9 @@ export class HostedRoom implements AwakeRoom {
     const { collections } = host.rules
     provideTextRules(textRules)
     const onEvent = (event: DatabaseEvent): void => this.onEvent(event)
+    const print = (text: string): void => printOnce({ rules: host.rules, print: one => host.print(one) }, text)
     this.database = new RoomDatabase(this.core, undefined, {
-      collections: collections && collectionLayer(collections, onEvent),
+      collections: collections && collectionLayer(collections, onEvent, true, undefined, print),
       live: createLivePage,
       transfers,
       warn: message => this.warn(message),

@@ -5,6 +5,7 @@ export type * from '../../../src/api/types.ts'
 export { type ErrorCode, type Issue, isHarmonyError } from '../../../src/base/errors.ts'
 export { collection } from '../../../src/collections/define.ts'
 export {
+  addField,
   convertField,
   deriveFields,
   dropField,

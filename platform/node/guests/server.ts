@@ -6,7 +6,10 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
+import { migrationWarnings } from '../../../src/collections/migrations/warnings.ts'
+import type { Definition } from '../../../src/collections/schema/definitions.ts'
 import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
+import { printOnce } from '../../../src/sync/rules/warn-once.ts'
 import {
   type Destination,
   GuestHost,
@@ -107,10 +110,18 @@ export function attachGuests(server: http.Server, options: GuestServerOptions): 
 export async function collectionsOf(
   rules: Rules | undefined,
   onEvent: (event: DatabaseEvent) => void,
+  print?: (warning: string) => void,
 ): Promise<CollectionLayer<NoNames> | undefined> {
   if (rules?.collections === undefined) return undefined
   const { collectionLayer } = await import('../../../src/collections/layer.ts')
-  const layer = collectionLayer(rules.collections, onEvent)
+  const layer = collectionLayer(
+    rules.collections,
+    onEvent,
+    true,
+    undefined,
+    print && (text => printOnce({ rules, print }, text)),
+  )
+  for (const warning of migrationWarnings(layer.declared as readonly Definition[])) print?.(warning)
   layer.assertKeepMutators(rules.calls)
   await layer.load?.()
   return layer

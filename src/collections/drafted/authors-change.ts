@@ -109,7 +109,7 @@ function inAuthorsNames(draft: ChangingDraft, steps: readonly FieldStep[], curre
   // A conversion hides the stored tag. But converting the written one shows whether they are equal.
   const given = { [tag]: fieldOf(writtenFields(draft), tag) }
   const converted = steps.reduce<unknown>(
-    (one, step) => (step.kind === 'deriveFields' ? one : walked(step, one)),
+    (one, step) => (step.kind === 'deriveFields' || step.kind === 'addField' ? one : walked(step, one)),
     given,
   )
   const [[name, value] = []] = Object.entries(converted as Fields)
@@ -122,6 +122,8 @@ const writtenTag = ({ notes }: ChangingDraft): string | undefined =>
 
 /** The document in the names before a step. `null` stands for a value that the step has hidden. */
 function undone(document: Fields, step: FieldStep): Fields {
+  // Nothing shows whether the field was absent, so a pending operator meets the added value.
+  if (step.kind === 'addField') return document
   if (step.kind === 'deriveFields') {
     const replaced = step.inputs.filter(name => step.outputs.includes(name))
     const others = filterFields(document, ([name]) => !step.outputs.includes(name as string), 1)

@@ -115,5 +115,6 @@ const onceFor = (definition: Definition, { change, unparsed, unproven }: Authors
     const inputs = changed.filter(name => unparsed.has(name) || unproven.has(name))
     if (inputs.length === changed.length) return made
     const stored = inputs.map(name => [name]).reduce(withoutFieldAt, input)
-    return { ...made, ...picked(yield* upgraded(definition, stored, input), changed) }
+    // This is a write, which may set a time.
+    return { ...made, ...picked(yield* upgraded({ ...definition, print: undefined }, stored, input), changed) }
   }

@@ -8,9 +8,9 @@
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import type { Fields } from '../format/layout.ts'
-import { isSame, withoutUndefined } from '../format/values.ts'
-import { assertFree, outputsOf, picked, walked } from '../migrations/run-steps.ts'
-import type { Derive, FieldStep, PathStep } from '../migrations/steps.ts'
+import { copyOf, isSame, withoutUndefined } from '../format/values.ts'
+import { afterSteps, assertFree, outputsOf, picked, walked } from '../migrations/run-steps.ts'
+import type { Add, Derive, FieldStep, PathStep } from '../migrations/steps.ts'
 import { textOf } from '../migrations/steps.ts'
 import { changedDocument } from '../revision/changed-document.ts'
 import type { Definition } from '../schema/definitions.ts'
@@ -30,10 +30,8 @@ export function* carried(
 ): Coroutine<AuthorsChange> {
   let result = before
   for (const [i, step] of steps.entries())
-    result =
-      step.kind === 'deriveFields'
-        ? yield* derived(definition, step, steps.slice(i + 1), result, current)
-        : afterPathStep(step, result)
+    if (step.kind === 'deriveFields') result = yield* derived(definition, step, steps.slice(i + 1), result, current)
+    else result = step.kind === 'addField' ? afterAddition(step, result) : afterPathStep(step, result)
   return result
 }
 
@@ -43,6 +41,24 @@ function refusal(step: FieldStep, name: string, why: string): HarmonyError {
 
 const unparsedBy = (step: FieldStep, name: string): HarmonyError =>
   refusal(step, name, `needs "${name}" as the former schema would store it, which the draft has not recorded`)
+
+/** A removal leaves the field absent, so the step fills it in. Any other change passes. */
+function afterAddition({ path, value }: Add, before: AuthorsChange): AuthorsChange {
+  const { change, names, unparsed, unproven } = before
+  const [name] = path
+  if (!Object.hasOwn(change, name) || change[name] !== undefined) return before
+  return {
+    ...before,
+    change: { ...change, [name]: copyOf(value) },
+    names: namesOutside(names, path),
+    unparsed: without(unparsed, path),
+    unproven: without(unproven, path),
+  }
+}
+
+/** The author's names say nothing about the values that a step has made. */
+const namesOutside = (names: AuthorsChange['names'], fields: readonly string[]) =>
+  new Map([...names].filter(([text]) => !fields.includes((JSON.parse(text) as Place)[0]!)))
 
 /** A step that renames, drops or converts the field at one path. */
 function afterPathStep(step: PathStep, before: AuthorsChange): AuthorsChange {
@@ -117,8 +133,7 @@ function* derived(
   if (lacking !== undefined) yield* assertFollows(definition, step, later, current, lacking)
   const given = withMergedTexts(definition, current, picked(change, named))
   const outputs = outputsOf(step, yield* withChange(definition, current, given))
-  const isKept = (text: string): boolean => !step.outputs.includes((JSON.parse(text) as Place)[0]!)
-  const kept = new Map([...names].filter(([text]) => isKept(text)))
+  const kept = namesOutside(names, step.outputs)
   if (kept.has('[]')) kept.set('[]', [...kept.get('[]')!, ...step.outputs])
   return {
     ...before,
@@ -145,9 +160,10 @@ function* assertFollows(
   const refuse = (why: string) => refusal(step, lacking, `needs the stored "${lacking}", but ${why}`)
   const replaced = inputs.find(name => outputs.includes(name))
   if (replaced !== undefined) throw refuse(`replaces "${replaced}" (derive into a new field instead)`)
-  const changing = later.find(one => writtenBy(one).some(name => [...inputs, ...outputs].includes(name)))
+  const reaching = later.filter(one => writtenBy(one).some(name => [...inputs, ...outputs].includes(name)))
+  const changing = reaching.find(({ kind }) => kind !== 'addField')
   if (changing !== undefined) throw refuse(`${textOf(changing)} follows (leave such a step to a later release)`)
-  const [expected, stored] = [outputsOf(step, current), picked(current, outputs)]
+  const [expected, stored] = [picked(afterSteps(reaching, outputsOf(step, current)), outputs), picked(current, outputs)]
   if (isSame(expected, stored)) return
   // The present schema may have completed the outputs.
   const { made } = yield* probed(definition, withoutUndefined({ ...current, ...expected }))

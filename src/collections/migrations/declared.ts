@@ -2,10 +2,11 @@
 
 import type { CollectionDefinition } from '../../api/collection-types.ts'
 import { invalid, isArray, record, shown } from '../../core-ports/options.ts'
-import { fieldOf, isRecord } from '../format/values.ts'
+import { copyOf, encoded, fieldOf, isRecord } from '../format/values.ts'
 import type { NamedSchema } from '../schema/validation.ts'
 import type { GivenStep } from './define.ts'
 import {
+  type Add,
   type FieldStep,
   type Migration,
   type StepPath,
@@ -14,9 +15,9 @@ import {
   textOf,
   type Versions,
 } from './steps.ts'
-import { finalPathOf, lackIn, nearPathIn, targetsOf } from './targets.ts'
+import { finalPathOf, lackIn, targetsOf } from './targets.ts'
 
-interface Declared extends NamedSchema, Versions {
+export interface Declared extends NamedSchema, Versions {
   readonly key: string
   readonly migrate: { readonly length: number } | undefined
 }
@@ -49,7 +50,14 @@ export function migrationsOf(given: unknown, at: string): readonly Migration[] {
   })
 }
 
-const kinds: readonly unknown[] = ['renameField', 'dropField', 'convertField', 'deriveFields', 'keepMutators']
+const kinds: readonly unknown[] = [
+  'addField',
+  'renameField',
+  'dropField',
+  'convertField',
+  'deriveFields',
+  'keepMutators',
+]
 
 function givenStep(given: unknown, at: string): GivenStep {
   if (!kinds.includes(fieldOf(given, 'kind')))
@@ -63,6 +71,7 @@ function givenStep(given: unknown, at: string): GivenStep {
 function stepOf(given: Exclude<GivenStep, { kind: 'keepMutators' }>, place: string): FieldStep {
   const { kind } = given
   const at = `${place}: ${kind}`
+  if (kind === 'addField') return additionOf(given.name, given.value, at)
   if (kind === 'deriveFields') {
     const [inputs, outputs] = [namesOf(given.inputs, at, 'inputs'), namesOf(given.outputs, at, 'outputs')]
     if (outputs.length === 0) throw invalid(`${at} has no outputs; list the fields that its function returns`)
@@ -82,6 +91,22 @@ function stepOf(given: Exclude<GivenStep, { kind: 'keepMutators' }>, place: stri
     )
   if (to === path.at(-1)) throw invalid(`${at} gives ${shown(given.path)} the name that it has; remove this step`)
   return { kind, path, to }
+}
+
+function additionOf(name: unknown, value: unknown, at: string): Add {
+  if (!isName(name) || name.includes('.'))
+    throw invalid(
+      `${at} takes a top-level name, not ${shown(name)}; for a nested field, use convertField on the object around it`,
+    )
+  if (value === undefined)
+    throw invalid(`${at} needs a value for "${name}", not undefined; an optional field needs no step`)
+  if (typeof value === 'function')
+    throw invalid(
+      `${at} takes a constant for "${name}", not a function; a generated default needs only a version, so remove this step`,
+    )
+  if (encoded(value) === undefined)
+    throw invalid(`${at} cannot store its value for "${name}"; pass plain data, without functions, operators or Blobs`)
+  return { kind: 'addField', path: [name], value: copyOf(value) }
 }
 
 const isName = (name: unknown): name is string => typeof name === 'string' && !['', '*', '__proto__'].includes(name)
@@ -161,22 +186,4 @@ function orderFaultOf(step: FieldStep, earlier: readonly FieldStep[]): string | 
       return `reads "${name}" after ${textOf(last)} has removed it; put deriveFields before that step`
   }
   return undefined
-}
-
-/** Likely mistakes that a correct program may resemble. */
-export function* migrationWarnings(definitions: readonly Declared[]): Iterable<string> {
-  for (const definition of definitions) {
-    const { name, migrate } = definition
-    const start = stepsStartAt(definition)
-    if (migrate?.length === 1 && start > 2)
-      yield `migrate of "${name}" takes one parameter, but gets documents of versions 1 to ${start - 1}, so it may convert a value twice; write migrate(old, from), and declare further versions in migrations`
-    const steps = stepsAfter(definition, start)
-    for (const [i, step] of steps.entries())
-      for (const target of targetsOf(step)) {
-        const path = finalPathOf(target, steps.slice(i + 1))
-        const near = path && nearPathIn(definition, path)
-        if (near !== undefined)
-          yield `${textOf(step)} of "${name}" leads to "${path!.join('.')}", which the schema does not declare; did you mean "${near.join('.')}"?`
-      }
-  }
 }

@@ -5,6 +5,7 @@
 import type { MigrationStep } from '../../api/migration-types.ts'
 
 export type GivenStep =
+  | { readonly kind: 'addField'; readonly name: string; readonly value: unknown }
   | { readonly kind: 'renameField'; readonly path: string; readonly to: string }
   | { readonly kind: 'dropField'; readonly path: string }
   | { readonly kind: 'convertField'; readonly path: string; readonly convert: unknown }
@@ -30,6 +31,18 @@ type Derivation<Input extends string, Output extends string, Given, Result> = [
       readonly undeclaredInputs: Exclude<NamesIn<Given>, Input>
       readonly undeclaredOutputs: Exclude<NamesIn<Result>, Output>
     }
+
+/**
+ * A migration step that fills in an absent top-level field. Present values stay, also `null`.
+ * @param value A constant, as it is stored: the default of this release. Each document gets a copy.
+ * @example
+ * ```ts
+ * import { addField } from 'harmonydb'
+ *
+ * const migrations = { 2: [addField('isPrivate', true)] }
+ * ```
+ */
+export const addField = (name: string, value: unknown): MigrationStep => step({ kind: 'addField', name, value })
 
 /**
  * A migration step that gives a field another name in the same object.

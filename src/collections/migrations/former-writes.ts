@@ -87,7 +87,7 @@ export function fateOf(steps: readonly FieldStep[], former: Path): 'dropped' | '
   let [path, isRenamed, isInput, isConverted] = [former, false, false, false]
   for (const step of steps) {
     if (step.kind === 'deriveFields') isInput ||= step.inputs.includes(path[0] as string)
-    else if (!reaches(path, step.path)) continue
+    else if (step.kind === 'addField' || !reaches(path, step.path)) continue
     else if (step.kind === 'convertField') isConverted ||= path.length > step.path.length
     else if (step.kind === 'dropField')
       return isInput || (isConverted && path.length === step.path.length) ? 'moved' : 'dropped'

@@ -11,7 +11,8 @@ import { DeclaredFields } from '../schema/declared-fields.ts'
 import type { Definition } from '../schema/definitions.ts'
 import type { Migration } from './steps.ts'
 
-const changesMeaning = ({ steps }: Migration): boolean => steps.some(({ kind }) => kind !== 'dropField')
+const changesMeaning = ({ steps }: Migration): boolean =>
+  steps.some(({ kind }) => kind !== 'addField' && kind !== 'dropField')
 
 /**
  * A kept name need not be among the functions: a later release may have removed it, and a page has

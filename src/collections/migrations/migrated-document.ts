@@ -73,10 +73,15 @@ export async function migrated(fields: Fields, from: number, definition: Definit
     ])
   } catch (cause) {
     const { issues } = isHarmonyError(cause) ? cause : { issues: undefined }
-    const message = `the document of "${name}" with the id ${shown(fields[key])} cannot be migrated from version ${from}: ${messageOf(cause)}`
+    const advice = issues?.some(({ path }) => path?.[0] !== key) ? repairAdvice(definition) : ''
+    const message = `the document of "${name}" with the id ${shown(fields[key])} cannot be migrated from version ${from}: ${messageOf(cause)}${advice}`
     throw new HarmonyError('VALIDATION', message, { issues, cause })
   }
 }
+
+/** The schema runs after all steps, so those of a further version still reach the document. */
+const repairAdvice = ({ version }: Definition): string =>
+  `. If a rule has become stricter, add version ${version + 1} to migrations, with a convertField that repairs the old values; deriveFields also reaches null and absent ones`
 
 export interface ReadDocument {
   /** With a `failure`, the document's fields as stored, which decide which queries select it. */

@@ -8,7 +8,7 @@ import { isOperator, type Operator, operatedTypes, operatorOf } from '../../core
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { copyOf, fieldOf, isRecord, isSame } from '../format/values.ts'
-import type { Convert, Derive, FieldStep, PathStep, Rename } from './steps.ts'
+import type { Add, Convert, Derive, FieldStep, PathStep, Rename } from './steps.ts'
 import { textOf } from './steps.ts'
 
 /**
@@ -23,6 +23,7 @@ export function afterSteps(steps: readonly FieldStep[], document: Fields, before
   for (const step of steps) {
     before?.(step, fields)
     if (step.kind === 'deriveFields') derive(step, fields)
+    else if (step.kind === 'addField') add(step, fields)
     else if (step.path[0] === '*') for (const name of Object.keys(fields)) change(step, fields, name)
     else change(step, fields, step.path[0]!)
   }
@@ -30,6 +31,10 @@ export function afterSteps(steps: readonly FieldStep[], document: Fields, before
 }
 
 type BeforeStep = (step: FieldStep, fields: Fields) => void
+
+function add({ path: [name], value }: Add, fields: Record<string, unknown>): void {
+  if (fieldOf(fields, name) === undefined) fields[name] = copyOf(value)
+}
 
 function derive(step: Derive, fields: Record<string, unknown>): void {
   for (const name of step.outputs)

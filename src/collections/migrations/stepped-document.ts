@@ -35,6 +35,8 @@ export function* stepped(definition: Definition, from: number, fields: Fields, s
   if (!isOfMigrate) stored = given = afterSteps(steps, first, strays.size > 0 ? check : undefined)
   else
     for (const step of steps) {
+      // A value that `migrate` has given to the field stays an input of the schema.
+      if (step.kind === 'addField' && fieldOf(given, step.path[0]) !== undefined) continue
       given = afterSteps([step], given, check)
       stored = followed(step, stored, given)
     }

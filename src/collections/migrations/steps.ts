@@ -4,6 +4,12 @@ import type { Fields } from '../format/layout.ts'
 /** The names of a dotted path. `*` stands for each element or entry. */
 export type StepPath = readonly string[]
 
+export interface Add {
+  readonly kind: 'addField'
+  readonly path: readonly [name: string]
+  readonly value: unknown
+}
+
 export interface Rename {
   readonly kind: 'renameField'
   readonly path: StepPath
@@ -29,7 +35,7 @@ export interface Derive {
 }
 
 export type PathStep = Rename | Drop | Convert
-export type FieldStep = PathStep | Derive
+export type FieldStep = PathStep | Add | Derive
 
 /** What leads to one version from the version before. */
 export interface Migration {
@@ -56,7 +62,7 @@ export const stepsAfter = ({ migrations }: Versions, from: number): readonly Fie
 export const isCarried = (versions: Versions, from: number): boolean =>
   from < versions.version && from >= stepsStartAt(versions)
 
-/** A step as the app has written it, without its function. */
+/** A step as the app has written it, without its function or value. */
 export function textOf(step: FieldStep): string {
   const quoted = (text: string): string => `'${text}'`
   if (step.kind === 'deriveFields')

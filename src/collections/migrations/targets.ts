@@ -10,13 +10,14 @@ import type { FieldStep, StepPath } from './steps.ts'
 export function targetsOf(step: FieldStep): readonly StepPath[] {
   if (step.kind === 'deriveFields') return step.outputs.map(name => [name])
   if (step.kind === 'renameField') return [[...step.path.slice(0, -1), step.to]]
-  return step.kind === 'convertField' ? [step.path] : []
+  return step.kind === 'dropField' ? [] : [step.path]
 }
 
 /** Undefined if the steps drop the field, or if only their functions know what becomes of it. */
 export function finalPathOf(field: StepPath, steps: readonly FieldStep[]): StepPath | undefined {
   let path = field
   for (const step of steps) {
+    if (step.kind === 'addField') continue
     if (step.kind === 'deriveFields') {
       if (step.outputs.some(name => name === path[0] || path[0] === '*')) return undefined
       continue
@@ -85,6 +86,21 @@ export function nearPathIn(definition: NamedSchema, path: StepPath): StepPath | 
       return near === undefined ? undefined : path.map((one, at) => (at === i ? near : one))
     }
     shapes = parts.flatMap(part => shapesOf(definition.schema['~standard'].vendor, 'input', part))
+  }
+  return undefined
+}
+
+export const withStarAt = (path: StepPath, at: number): StepPath => [...path.slice(0, at), '*', ...path.slice(at)]
+
+/** The position at which the path has a key of a map that is also a field of its entries. */
+export function missingStarIn(definition: NamedSchema, path: StepPath): number | undefined {
+  const { vendor } = definition.schema['~standard']
+  let shapes = fieldsOf(definition).root
+  for (const [i, name] of path.entries()) {
+    const inner = shapes.flatMap(one => partsOf(one, name)).flatMap(part => shapesOf(vendor, 'input', part))
+    const isBoth = i > 0 && !namesOf(shapes).includes(name) && namesOf(inner).includes(name)
+    if (isBoth && lackIn(definition, withStarAt(path, i)) === undefined) return i
+    shapes = inner
   }
   return undefined
 }

@@ -23,6 +23,7 @@ import { assertRemoved } from './element-ids.ts'
 import { assertRestStays, withForeignValues, withoutFallbacks } from './foreign-values.ts'
 import { agree, originsOf } from './list-pairs.ts'
 import { revised } from './revision.ts'
+import { warnOfSkippedDefaults } from './silent-changes.ts'
 import { missingIn } from './unknown-fields.ts'
 
 /** What a run knows beside the document and the change. */
@@ -119,6 +120,7 @@ export function* changedDocument(definition: Definition, stored: Fields, taken: 
       throw refusal(definition, place, 'would not get the value that this update gives it; put the whole document')
   }
   warnOfStripped(definition, input, document, stored)
+  if (Object.values(change).some(isOperator)) warnOfSkippedDefaults(definition, stored, change, document)
   return document
 }
 

@@ -22,6 +22,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { type Coroutine, invalidDocument, listed, probed, validated } from '../schema/validation.ts'
 import { withForeignValues } from './foreign-values.ts'
+import { warnOfReplacedTime } from './silent-changes.ts'
 import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 
 export interface Revision extends Omit<Sides<Fields>, 'again'> {
@@ -149,7 +150,10 @@ function* onceTransformed(
     const source = sourceOf(path)
     const [later, twin] = [valueAt(next, path), valueAt(repeated, path)]
     // The schema takes this value from the clock, whatever the input is.
-    if (areTimesInOrder(made, later, twin)) continue
+    if (areTimesInOrder(made, later, twin)) {
+      if (source === 'migration') warnOfReplacedTime(definition, path, stored, made)
+      continue
+    }
     // The schema draws this value at each write, like an ETag. A salted hash depends on its input.
     if (unread.has(path[0]!) && !isSame(made, twin)) continue
     const isUnchanged = isSame(given, stored)

@@ -9,6 +9,7 @@ import type { EditedCollection } from '../../database/equal-results.ts'
 import type { RecentDocuments } from '../drafted/recent-documents.ts'
 import { assertStepsFit, migrationsOf } from '../migrations/declared.ts'
 import type { Versions } from '../migrations/steps.ts'
+import { warningOfCleared } from '../migrations/warnings.ts'
 import { type DeclaredTotal, totalsOf } from '../totals/declared.ts'
 import type { TextOptions } from '../words/loaded.ts'
 import type { MigrationMemory } from './migration-memory.ts'
@@ -48,6 +49,11 @@ export interface Definition extends Versions {
   readonly lacksCode?: boolean
   /** Tells the developer of a likely mistake. It drops a message that it has given before. */
   readonly warn?: ((message: string) => void) | undefined
+  /**
+   * Like `warn`, for a value that changes silently. Hosts have it too, so a message must quote
+   * nothing from a document, not even the key of a map.
+   */
+  readonly print?: ((message: string) => void) | undefined
   /** Emits an `error` event for a mistake in the steps, once for each field. */
   readonly report?: (field: string, message: () => string) => void
   /** Appended to the error for an index, a reference or a total that this definition lacks. */
@@ -74,7 +80,11 @@ const columnsMax = 16
  * @param builds False for guests: they use the indexes as their host has them.
  * @throws VALIDATION, naming the wrong part.
  */
-export function definitionsOf(given: CollectionDefinitions, builds = true): readonly Definition[] {
+export function definitionsOf(
+  given: CollectionDefinitions,
+  builds = true,
+  print?: Definition['print'],
+): readonly Definition[] {
   return Object.entries(record(given, 'collections')).map(([name, definition]) => {
     const at = `collections.${name}`
     if (name === '' || name.length > nameLengthMax)
@@ -109,7 +119,8 @@ export function definitionsOf(given: CollectionDefinitions, builds = true): read
       key,
       version,
       migrate,
-      migrations,
+      migrations: print ? migrations.map(one => warningOfCleared(one, name, print)) : migrations,
+      print,
       indexes: [...declared, ...referring],
       declaredTotals: totalsOf(totals, `${at}.totals`),
     }

@@ -28,6 +28,8 @@ export interface Shape {
   readonly optional?: readonly unknown[] | undefined
   /** The optional fields that have a default. */
   readonly defaulted?: readonly unknown[]
+  /** Set if the object has the defaults, and not the schemas of its fields. */
+  readonly defaultOf?: (name: string) => unknown
   /** The schema of a list's elements, or of a map's values. */
   readonly rest?: unknown
   /** If `rest` holds only for some keys of a map, the schema of those. Others have any value. */
@@ -151,7 +153,11 @@ const ofArkType: Reader = (schema, isInput, inner) => {
   const optional = props.filter(({ kind }) => kind === 'optional').map(({ key }) => key)
   const defaulted = props.filter(prop => 'default' in (prop['inner'] as Fields)).map(({ key }) => key)
   const others = index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined
-  return [{ type: 'object', fields, others, rest, pattern, optional, defaulted }]
+  const defaultOf = (name: string): unknown => {
+    const given = (props.find(({ key }) => key === name)?.['inner'] as Fields | undefined)?.['default']
+    return typeof given === 'function' ? given() : given
+  }
+  return [{ type: 'object', fields, others, rest, pattern, optional, defaulted, defaultOf }]
 }
 
 const readers: Readonly<Record<string, Reader>> = { zod: ofZod, valibot: ofValibot, arktype: ofArkType }

@@ -65,13 +65,13 @@ export class HostDocuments {
   numbering: object = {}
 
   /** @throws VALIDATION */
-  constructor(core: Data, collections: CollectionDefinitions, isBuildStuck = () => false) {
+  constructor(core: Data, collections: CollectionDefinitions, isBuildStuck = () => false, print?: Definition['print']) {
     provideTextRules(textRules)
     this.core = core
     this.isBuildStuck = isBuildStuck
     this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
-    this.definitions = definitionsOf(collections)
+    this.definitions = definitionsOf(collections, true, print)
   }
 
   /**

@@ -28,6 +28,7 @@ import { clockOfRules } from '../rules/in-time.ts'
 import { type GuestLimits, localLimitsOf } from '../rules/limits.ts'
 import { ReadRule } from '../rules/read-rule.ts'
 import { checkedRules, type Rules } from '../rules/rules.ts'
+import { printOnce } from '../rules/warn-once.ts'
 import { WriteRules } from '../rules/write-rules.ts'
 import { blockedOf, blockToken } from './blocked-guests.ts'
 import { GuestCalls } from './guest-calls.ts'
@@ -145,7 +146,9 @@ export class GuestHost implements OpenRoom {
       },
     }
     const isBuildStuck = (): boolean => spaceRefOf(db).documents?.()?.isBuildStuck() === true
-    this.documents = rules.collections && new HostDocuments(core, rules.collections, isBuildStuck)
+    this.documents =
+      rules.collections &&
+      new HostDocuments(core, rules.collections, isBuildStuck, text => printOnce({ rules, print }, text))
     assertKeepMutators(this.documents?.definitions ?? [], rules.calls)
     this.db = db
     const inForce = { version: rules.version, hash: gateway.rulesHash }

@@ -3,6 +3,7 @@ import type { CollectionsOf } from '../../../../src/api/rule-call-types.ts'
 import type { Database, DatabaseOf, OpenOptionsOf, Who } from '../../../../src/api/types.ts'
 import { isHarmonyError } from '../../../../src/base/errors.ts'
 import { assertKeepMutators } from '../../../../src/collections/migrations/kept-mutators.ts'
+import { migrationWarnings } from '../../../../src/collections/migrations/warnings.ts'
 import { definitionsOf } from '../../../../src/collections/schema/definitions.ts'
 import { latestVersion } from '../../../../src/core-ports/latest-version.ts'
 import { optionsOf } from '../../../../src/core-ports/option-names.ts'
@@ -87,7 +88,9 @@ export async function testHost(rules: Rules, options?: TestHostOptions): Promise
   const { room: name = 'test', creator, onError } = optionsOf(options, names, 'the options of testHost')
   const who = creator === undefined ? undefined : whoOf(creator, 'creator')
   const { collections, calls } = checkedRules(rules)
-  if (collections !== undefined) assertKeepMutators(definitionsOf(collections, true), calls)
+  const definitions = definitionsOf(collections ?? {}, true)
+  assertKeepMutators(definitions, calls)
+  for (const message of migrationWarnings(definitions)) printWarning(message)
   const report = reportTo(onError)
   const policy = policyOf(rules)
   const isStrict = onError === undefined

@@ -1,0 +1,61 @@
+/** Likely mistakes in the steps. A correct program may resemble each, so none is refused. */
+import type { Declared } from './declared.ts'
+import { type FieldStep, type Migration, type StepPath, stepsAfter, stepsStartAt, textOf } from './steps.ts'
+import { finalPathOf, missingStarIn, nearPathIn, targetsOf, withStarAt } from './targets.ts'
+
+/** The mistakes that show without a document. */
+export function* migrationWarnings(definitions: readonly Declared[]): Iterable<string> {
+  for (const definition of definitions) {
+    const { name, migrate } = definition
+    const start = stepsStartAt(definition)
+    if (migrate?.length === 1 && start > 2)
+      yield `migrate of "${name}" takes one parameter, but gets documents of versions 1 to ${start - 1}, so it may convert a value twice; write migrate(old, from), and declare further versions in migrations`
+    const steps = stepsAfter(definition, start)
+    for (const [i, step] of steps.entries())
+      for (const doubt of doubtsOf(definition, step, steps.slice(i + 1))) yield `${textOf(step)} of "${name}" ${doubt}`
+  }
+}
+
+const ifReleased = 'If that version is released, leave it, and repair the values in a new one'
+
+/** A field that a later step converts or drops counts as repaired. */
+function* doubtsOf(definition: Declared, step: FieldStep, later: readonly FieldStep[]): Iterable<string> {
+  for (const target of targetsOf(step)) {
+    const path = finalPathOf(target, later)
+    if (path === undefined) continue
+    const near = nearPathIn(definition, path)
+    if (near !== undefined)
+      yield `leads to "${path.join('.')}", which the schema does not declare; did you mean "${near.join('.')}"?`
+    const rename = step.kind === 'convertField' ? renameInto(target, later) : undefined
+    if (rename !== undefined)
+      yield `finds no value, because it comes before ${textOf(rename)}; put it after that step. ${ifReleased}`
+    const at = missingStarIn(definition, path)
+    if (at !== undefined && step.kind !== 'deriveFields' && finalPathOf(withStarAt(target, at), later) !== undefined)
+      yield `reaches only one key of a map, whose entries have a field "${path[at]}"; for all entries, write '${withStarAt(step.path, at).join('.')}'. ${ifReleased}`
+  }
+}
+
+/** The step that makes this field, or an object around it. It needs that name to be free. */
+const renameInto = (field: StepPath, steps: readonly FieldStep[]): FieldStep | undefined =>
+  steps.find((step, i) => {
+    const path = step.kind === 'renameField' && finalPathOf(field, steps.slice(0, i))
+    return path && targetsOf(step)[0]!.every((name, at) => name === '*' || name === path[at])
+  })
+
+/** The same version, whose conversions warn if they clear a value of a document or a draft. */
+export function warningOfCleared(migration: Migration, collection: string, print: (text: string) => void): Migration {
+  const steps = migration.steps.map((step): FieldStep => {
+    if (step.kind !== 'convertField') return step
+    const warning = `${textOf(step)} in version ${migration.version} of "${collection}" has returned undefined, which clears the value; unless you mean that, return a result for every value, or throw`
+    const { convert } = step
+    return {
+      ...step,
+      convert(value) {
+        const result = convert(value)
+        if (result === undefined) print(warning)
+        return result
+      },
+    }
+  })
+  return { ...migration, steps }
+}

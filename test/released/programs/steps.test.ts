@@ -1,0 +1,132 @@
+/** Correct migrations and updates that resemble a mistake. They may get a warning, and no more. */
+import { expect } from 'vitest'
+import { z } from 'zod'
+import type { Database, Migrations } from '../../../src/api/types.ts'
+import { type Setting, testProgram } from './program.ts'
+
+type Row = Record<string, unknown>
+interface Rows {
+  put(row: Row): Promise<unknown>
+  update(id: string, change: Row): Promise<unknown>
+  find(): Promise<Row[]>
+}
+
+const id = z.string()
+
+/** Opens one release of the app. Returns its documents, and fails on an `error` event. */
+async function visit(
+  { harmony, site }: Setting,
+  schema: object,
+  migrations: Migrations,
+  work?: (rows: Rows) => unknown,
+) {
+  const errors: unknown[] = []
+  await using db = await harmony.openDatabase({
+    name: 'app',
+    storage: { dir: site.folder },
+    collections: {
+      rows: harmony.collection({ schema: schema as z.ZodObject<{ id: typeof id }>, key: 'id', migrations }),
+    },
+    onEvent: event => void (event.type === 'error' && errors.push(event.error)),
+  })
+  const rows = db.collections.rows as unknown as Rows
+  await work?.(rows)
+  const found = await rows.find()
+  expect(errors).toEqual([])
+  return found
+}
+
+const store = (setting: Setting, ...documents: Row[]) =>
+  visit(setting, z.looseObject({ id }), {}, rows => Promise.all(documents.map(one => rows.put(one))))
+
+testProgram('0.7', 'after an empty version, later steps see no value', async setting => {
+  await store(setting, { id: 'a' })
+  const step = setting.harmony.deriveFields(['size'], ['isOld'], ({ size }) => ({ isOld: size === undefined }))
+  const schema = z.object({ id, size: z.int().default(3), isOld: z.boolean() })
+  expect(await visit(setting, schema, { 2: [], 3: [step] })).toEqual([{ id: 'a', size: 3, isOld: true }])
+})
+
+testProgram('0.7', 'a conversion clears empty texts', async setting => {
+  await store(setting, { id: 'a', phone: '' }, { id: 'b', phone: '112' })
+  const step = setting.harmony.convertField('phone', phone => phone || undefined)
+  const found = await visit(setting, z.object({ id, phone: z.string().optional() }), { 2: [step] })
+  expect(found).toStrictEqual([{ id: 'a' }, { id: 'b', phone: '112' }])
+})
+
+testProgram('0.7', 'a later version makes up for two misplaced conversions', async setting => {
+  const { convertField, renameField } = setting.harmony
+  const toGrams = (path: string) => convertField(path, kilos => kilos * 1000)
+  await store(setting, { id: 'a', kilos: 2, bags: { red: { weight: 1 } } })
+  const schema = z.object({ id, grams: z.int(), bags: z.record(id, z.object({ weight: z.int() })) })
+  const found = await visit(setting, schema, {
+    2: [toGrams('grams'), renameField('kilos', 'grams'), toGrams('bags.weight')],
+    3: [toGrams('grams'), toGrams('bags.*.weight')],
+  })
+  expect(found).toEqual([{ id: 'a', grams: 2000, bags: { red: { weight: 1000 } } }])
+})
+
+testProgram('0.7', 'a new version recomputes a due date', async setting => {
+  const [sent, dayMs] = [Date.UTC(2024, 0, 1), 86_400_000]
+  await store(setting, { id: 'a', sent, due: sent + 14 * dayMs })
+  const schema = z
+    .object({ id, sent: z.number(), due: z.number().optional() })
+    .transform(bill => ({ ...bill, due: bill.sent + 30 * dayMs }))
+  expect(await visit(setting, schema, { 2: [] })).toEqual([{ id: 'a', sent, due: sent + 30 * dayMs }])
+})
+
+testProgram('0.7', 'an increment in a new entry starts from nothing', async setting => {
+  const { increment, patch } = setting.harmony
+  await store(setting, { id: 'a', lines: {} })
+  const schema = z.object({ id, lines: z.record(id, z.object({ count: z.int().default(1) })) })
+  const change = { lines: patch({ tea: patch({ count: increment(1) }) }) }
+  const found = await visit(setting, schema, {}, rows => rows.update('a', change))
+  expect(found).toEqual([{ id: 'a', lines: { tea: { count: 1 } } }])
+})
+
+testProgram('0.7', 'under a stricter rule, a list fails until a further version repairs it', async setting => {
+  await store(setting, { id: 'a', title: 'Tea' }, { id: 'b', title: '' }, { id: 'c', title: null }, { id: 'd' })
+  const schema = z.object({ id, title: z.string().min(1) })
+  await expect(visit(setting, schema, { 2: [] })).rejects.toMatchObject({ code: 'VALIDATION' })
+  const repair = setting.harmony.deriveFields(['title'], ['title'], ({ title }) => ({ title: title || '?' }))
+  const found = await visit(setting, schema, { 2: [], 3: [repair] })
+  expect(found.map(({ title }) => title)).toEqual(['Tea', '?', '?', '?'])
+})
+
+testProgram(
+  '0.7',
+  'a pending insert outlasts a page without its collection, and needs dropField',
+  async ({ harmony, site }) => {
+    const rowsOf = (fields: object, migrations: Migrations = {}) =>
+      harmony.collection({ schema: z.object({ id, ...fields }), key: 'id', migrations })
+    const old = { dropped: rowsOf({ seen: z.int().default(1) }), forgotten: rowsOf({ seen: z.int().default(1) }) }
+    const collections = { dropped: rowsOf({}, { 2: [harmony.dropField('seen')] }), forgotten: rowsOf({}, { 2: [] }) }
+    const rules = {
+      strict: true,
+      authenticate: (sub: string) => ({ sub, expiresMs: Date.now() + 3_600_000 }),
+      access: () => 'member',
+      members: { write: 'allow' },
+    }
+    const listener = await site.listen()
+    const start = (more: object) => site.host(harmony, 'host', { rules: { ...rules, ...more } } as never, listener)
+    const open = (collections: object) =>
+      site.user<Database<typeof old>>(harmony, 'ada', listener, { collections, offline: true, onEvent() {} })
+    const first = await start({ version: 1, collections: old })
+    await first.rooms.create('home')
+    const author = await open(old)
+    await author.collections.dropped.find()
+    await first.close()
+    for (const rows of [author.draft.dropped, author.draft.forgotten]) await rows.insert({ id: 'a' }).kept
+    await author.close()
+
+    await start({ version: 2, collections })
+    const without = await open({ forgotten: collections.forgotten })
+    await without.collections.forgotten.put({ id: 'b' })
+    await without.drafts.ready
+    expect(without.drafts.current!.map(({ state }) => state)).toEqual(['pending', 'pending'])
+    await without.close()
+    const db = await open(collections)
+    await expect.poll(() => db.drafts.current?.map(({ code }) => code), { timeout: 20_000 }).toEqual(['VALIDATION'])
+    expect(await db.collections.dropped.find()).toEqual([{ id: 'a' }])
+    expect(await db.collections.forgotten.find()).toEqual([{ id: 'b' }])
+  },
+)
