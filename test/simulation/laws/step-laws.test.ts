@@ -41,7 +41,7 @@ test.each(seedsOf(1, 5000))('the laws of steps hold for the cases of seed %i', a
 })
 
 test.each([1661, 2560, 2668, 840010157])('the laws of steps hold for case %i, which has found a fault', async seed => {
-  expect((await play(seed, builds)).violation).toBeUndefined()
+  expect((await play(seed, builds, 0)).violation).toBeUndefined()
 })
 
 /** In the bundle, `flaw` names the one that is active. */
@@ -52,6 +52,7 @@ const mutations: readonly Mutation[] = [
     file: 'src/collections/drafted/carry.ts',
     edits: [
       ['names: placesAfter(', `names: ${has('names are not renamed')} ? names : placesAfter(`],
+      ['|| change[name] !== undefined)', `|| change[name] !== undefined || ${has('removals pass addField')})`],
       ['if (changing !== undefined)', `if (changing !== undefined && !(${has('dropped inputs are read')}))`],
       ['if (isSame(expected, stored))', `if (isSame(expected, stored) || ${has('edited outputs are overwritten')})`],
     ],
@@ -78,6 +79,7 @@ const flaws = [
   ['inputs count as outputs', 0],
   ['values are transformed twice', 0],
   ['a new variant removes no input', 26],
+  ['removals pass addField', 0],
 ] as const
 
 describe('the laws of steps find a planted flaw', () => {

@@ -25,7 +25,7 @@ import {
   valuesOf,
   versionsOf,
 } from './releases.ts'
-import { drawSetting, settingsCollection, valuesOfSettings } from './settings.ts'
+import { drawSetting, formOfSetting, settingsCollection, valuesOfSettings } from './settings.ts'
 import { numbered, type Versions } from './versions.ts'
 
 type CollectionName = 'notes' | 'labels' | 'items' | 'posts' | 'settings' | 'diary' | 'essays'
@@ -63,7 +63,7 @@ export function collectionsOf(release: Release, installation: Installation): Col
     ...(hasItems(traits) && { items: itemsCollection(installation, versions, keep) }),
     ...(traits.includes('operators') && { posts: postsCollection(versions, keep) }),
     ...(traits.includes('cards') && { cards: cardsCollection }),
-    ...(traits.includes('upserts') && { settings: settingsCollection(versions, keep) }),
+    ...(traits.includes('upserts') && { settings: settingsCollection(release, traits, keep) }),
     ...(traits.includes('typists') && { essays: essaysCollection(versions, keep) }),
     ...(traits.includes('diaries') && { diary: diaryCollection }),
   } as CollectionDefinitions
@@ -219,7 +219,7 @@ function drawUpsert({ release, random, ids, traits }: Typist, edit: number): Typ
     }
   }
   const { text, id, change, writes } = drawSetting(random, edit)
-  const fields = numbered(versionsOf(release, traits), change)
+  const fields = formOfSetting(release, traits, change, way)
   return { text: `${way} ${text}`, writes, run: db => db[way].settings.upsert(id, fields) }
 }
 

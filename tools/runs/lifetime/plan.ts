@@ -122,6 +122,10 @@ const traitShares = {
   'a former migrate': 0.3,
   'watchful users': 0.5,
   typists: 0.3,
+  // These three vary the settings, which come with `upserts`.
+  'added fields': 0.8,
+  fallbacks: 0.5,
+  'newer values': 0.8,
   // It comes with the event `newcomer`.
   diaries: 0,
 }
@@ -191,6 +195,9 @@ const addedTraits: readonly Trait[] = [
   'a former migrate',
   'watchful users',
   'typists',
+  'added fields',
+  'fallbacks',
+  'newer values',
   'diaries',
 ]
 
@@ -205,7 +212,9 @@ export function drawLifetimePlan(seed: number, shape: LifetimeShape = {}): Lifet
   const chosen = [...common, ...random.shuffle(possible).slice(0, random.between(2, 6))]
   if (setup === 'witness') chosen.push(...random.shuffle(possible.filter(kind => kinds[kind].length === 1)).slice(0, 2))
   const streamOf = (trait: Trait) => (addedTraits.includes(trait) ? seededRandom(`${trait} ${seed}`) : random)
-  const app = traits.filter(trait => streamOf(trait).chance(traitShares[trait]))
+  // A host has to know a value before a page writes it, and a rollback breaks that order.
+  const fits = (trait: Trait) => trait !== 'newer values' || !hosted.some(one => one === setup)
+  const app = traits.filter(trait => streamOf(trait).chance(traitShares[trait]) && fits(trait))
   if (app.includes('shared devices') && possible.includes('other-user')) chosen.push('other-user')
   // The third device may bring data of its own, which only a member can merge.
   const guests = hosted.some(one => one === setup) ? deviceNames.slice(0, 2).filter(() => random.chance(0.3)) : []

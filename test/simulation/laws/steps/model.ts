@@ -9,6 +9,7 @@ import { type Fields, isEqual, isFields, mapFields } from '../model/values.ts'
 import { refuse } from '../model/verdict.ts'
 
 export type Step =
+  | { readonly kind: 'addField'; readonly path: readonly string[]; readonly value: string }
   | { readonly kind: 'renameField'; readonly path: readonly string[]; readonly to: string }
   | { readonly kind: 'dropField'; readonly path: readonly string[] }
   | ({ readonly kind: 'convertField'; readonly path: readonly string[] } & StepFunction)
@@ -119,6 +120,7 @@ export function resultOf(step: Step & StepFunction, argument: unknown, onCall: O
 function stepped(step: Step, value: unknown, onCall: OnCall, depth = 0): unknown {
   if (value === undefined || value === null) return value
   const fields = value as Fields
+  if (step.kind === 'addField') return { [step.path[0]!]: step.value, ...defined(fields) }
   if (step.kind === 'deriveFields') {
     const outputs = resultOf(step, pick(fields, step.inputs), onCall) as Fields
     return defined({ ...fields, ...pick(outputs, step.outputs) })

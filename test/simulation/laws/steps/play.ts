@@ -2,7 +2,17 @@
  * Plays one case of the laws of steps. A user makes drafts that stay pending over some releases,
  * while another user writes in the first release and in the last.
  */
-import { convertField, type Draft, deriveFields, dropField, keepMutators, renameField } from '../../../../src/index.ts'
+import { migrated as migratedDocument } from '../../../../src/collections/migrations/migrated-document.ts'
+import { definitionsOf } from '../../../../src/collections/schema/definitions.ts'
+import {
+  addField,
+  convertField,
+  type Draft,
+  deriveFields,
+  dropField,
+  keepMutators,
+  renameField,
+} from '../../../../src/index.ts'
 import type { Build } from '../../releases/mixed-builds.ts'
 import type { Role } from '../draw/cases.ts'
 import { Dice } from '../draw/dice.ts'
@@ -13,6 +23,7 @@ import type { Refusal } from '../model/verdict.ts'
 import { draftOf, perform } from '../paths.ts'
 import { isHosted, type Page, Site } from '../site.ts'
 import { callText, shapeText, textOf } from '../text.ts'
+import { collectionsOf, Generator } from '../validators.ts'
 import { idOf, migrated, type OnCall, pick, type Release, resultOf, type Step, type Write, written } from './model.ts'
 import { type Expected, expectedOf, type Pending, type Stored, withValue } from './queue.ts'
 import { partsOf, releasesOf } from './releases.ts'
@@ -33,7 +44,7 @@ export interface Played {
   readonly violation: string | undefined
 }
 
-type Law = 'Commutes' | 'Spares' | 'Accepts' | 'Told' | 'Real'
+type Law = 'Commutes' | 'Spares' | 'Accepts' | 'Told' | 'Real' | 'Skips'
 
 class Violation extends Error {}
 
@@ -53,6 +64,7 @@ function declared(step: Step, onCall: OnCall): unknown {
   if (step.kind === 'deriveFields')
     return deriveFields(step.inputs, step.outputs, fields => resultOf(step, fields, onCall) as Fields)
   const path = step.path.join('.')
+  if (step.kind === 'addField') return addField(path, step.value)
   if (step.kind === 'convertField') return convertField(path, value => resultOf(step, value, onCall))
   return step.kind === 'renameField' ? renameField(path, step.to) : dropField(path)
 }
@@ -76,13 +88,13 @@ class Case {
   private readonly calls = { model: new Set<string>(), database: new Set<string>() }
   private page!: Page
 
-  constructor(seed: number, builds: Builds) {
+  constructor(seed: number, builds: Builds, addFieldPercent: number) {
     const dice = new Dice(seed)
     this.dice = dice
     this.role = roleOf(seed)
     this.builds = builds
     this.isWatched = dice.chance('watched', 50)
-    this.releases = releasesOf(dice.at('releases'), isHosted(this.role))
+    this.releases = releasesOf(dice.at('releases'), isHosted(this.role), addFieldPercent)
     const library = dice.pick('library', ['zod', 'valibot', 'arktype'])
     const versions = this.releases.map(({ steps }, at) => {
       const all = steps.map(step => declared(step, this.noteIn('database')))
@@ -110,6 +122,7 @@ class Case {
       const document = { ...(inputFor(apps[0]!.shape, dice.at(id)) as Fields), id }
       await this.writeAsOther({ method: 'insert', document }, 0)
     }
+    for (const document of this.stored.documents.values()) await this.compareRoutes(document)
     await this.open(0)
     await this.draft(0, 1 + dice.below('drafts', 4))
     await this.rival(0)
@@ -165,6 +178,15 @@ class Case {
     if (this.isWatched) this.page.db.collections.things.live().subscribe(() => {})
     await this.site.settle()
     this.compareScreen(release)
+  }
+
+  /** Migrates a document of the first release through each later one, and straight to the last. */
+  private async compareRoutes(document: Fields): Promise<void> {
+    const later = this.apps.slice(1).map(app => definitionsOf(collectionsOf(app, new Generator()) as never)[0]!)
+    let opened = document
+    for (const [at, definition] of later.entries()) opened = await migratedDocument(opened, at + 1, definition)
+    const skipped = await migratedDocument(document, 1, later.at(-1)!)
+    if (!isEqual(skipped, opened)) this.fail('Skips', `it gives ${textOf(skipped)}, and not ${textOf(opened)}`)
   }
 
   private compareScreen(release: number): void {
@@ -282,8 +304,9 @@ class Case {
   }
 }
 
-export async function play(seed: number, builds: Builds): Promise<Played> {
-  const played = new Case(seed, builds)
+/** @param addFieldPercent Of the changes. A kept case needs the share with which it was drawn. */
+export async function play(seed: number, builds: Builds, addFieldPercent = 20): Promise<Played> {
+  const played = new Case(seed, builds, addFieldPercent)
   const violation = await played.site.run(played.play()).then(
     () => undefined,
     error =>

@@ -93,7 +93,10 @@ class Drawing {
   /** Names that a step has freed, for later fields. */
   private readonly freed: string[] = []
 
-  constructor(dice: Dice, isHosted: boolean) {
+  private readonly addFieldPercent: number
+
+  constructor(dice: Dice, isHosted: boolean, addFieldPercent: number) {
+    this.addFieldPercent = addFieldPercent
     const drawn = this.object(dice.at('schema'), 2)
     const own: Field[] = [{ name: 'id', shape: { type: 'text' }, presence: 'required' }]
     // K8 refuses a write that mixes two such values, and a host takes none.
@@ -135,7 +138,9 @@ class Drawing {
     const steps: Step[] = []
     for (let left = 1 + dice.below('changes', 3); left > 0; left--) {
       const own = dice.at(`change ${left}`)
-      const change = own.pick('kind', [rename, rename, rename, drop, convert, convert, derive, derive, add, add, alter])
+      const change = own.chance('addField', this.addFieldPercent)
+        ? this.fill
+        : own.pick('kind', [rename, rename, rename, drop, convert, convert, derive, derive, add, add, alter])
       const parts = own.shuffled('parts', partsOf(shape), ({ path }) => path)
       const [next = shape, ...more] = change(parts, own) ?? []
       shape = next
@@ -221,6 +226,25 @@ class Drawing {
     return part && [part.with([part.field!, { name: this.name(dice), ...own }])]
   }
 
+  /** Functions may get such a field. The value is not the schema's default, which would hide it. */
+  private readonly fill: Change = (parts, dice) => {
+    const common = parts.filter(({ path, isInVariant }) => path.length === 1 && !isInVariant)
+    const stepFor = (name: string): Step => ({ kind: 'addField', path: [name], value: `added ${this.releases.length}` })
+    // An operator, or an earlier function, would meet the value where the field was absent.
+    const part = common.find(
+      ({ field, shape }) =>
+        shape.type === 'text' && !field!.isRead && ['optional', 'nullable'].includes(field!.presence),
+    )
+    const presence = dice.pick('presence', ['constant', 'constant', 'required', 'optional'])
+    if (part !== undefined && dice.chance('declared', 70)) {
+      const field = part.field!
+      return [part.with([field.presence === 'nullable' ? field : { ...field, presence }]), stepFor(field.name)]
+    }
+    const [beside] = common
+    const field: DrawnField = { name: this.name(dice), shape: { type: 'text' }, presence, since: this.releases.length }
+    return beside && [beside.with([beside.field!, field]), stepFor(field.name)]
+  }
+
   /** A change of the schema that needs no step. */
   private readonly alter: Change = parts => {
     for (const part of parts.filter(({ path, isInVariant }) => path.length === 1 && !isInVariant)) {
@@ -234,4 +258,5 @@ class Drawing {
   }
 }
 
-export const releasesOf = (dice: Dice, isHosted: boolean): readonly Release[] => new Drawing(dice, isHosted).releases
+export const releasesOf = (dice: Dice, isHosted: boolean, addFieldPercent: number): readonly Release[] =>
+  new Drawing(dice, isHosted, addFieldPercent).releases

@@ -54,12 +54,14 @@ const writtenBy = (step: Step): readonly string[] =>
  * @throws Refusal
  */
 export function reachOf(
-  steps: readonly Step[],
+  all: readonly Step[],
   shape: ObjectShape,
   stored: Fields,
   write: Exclude<Write, { method: 'delete' }>,
   edited: readonly string[],
 ): string[] {
+  // An addition refuses nothing, and gives a write no further field.
+  const steps = all.filter(({ kind }) => kind !== 'addField')
   let change = changeOf(shape, stored, write)
   for (const [at, step] of steps.entries()) {
     if (step.kind !== 'deriveFields') change = carried(step, change) as Fields
