@@ -37,7 +37,7 @@ async function loadNewBuild(tab: Tab, folder: string): Promise<void> {
 function changeSchema(folder: string): void {
   const file = join(folder, 'src/schema.ts')
   const lines = [...readFileSync(join(folder, 'README.md'), 'utf8').matchAll(/^([- ]) (.*)\n\+ (.*)$/gm)]
-  expect(lines).toHaveLength(2)
+  expect(lines).toHaveLength(4)
   writeFileSync(
     file,
     lines.reduce(
