@@ -32,7 +32,7 @@ import type { NamesAt } from '../revision/declared-names.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { isPatch, mapChange, merged, refusal } from '../schema/operators.ts'
-import type { Place } from '../schema/watched-fields.ts'
+import { type Place, stopsAtFirstIssue } from '../schema/watched-fields.ts'
 import { namesFor, variantsFor } from './names.ts'
 import { withObjectDefaults } from './object-defaults.ts'
 import { fieldsWithValues, withSchemaEffects } from './schema-effects.ts'
@@ -203,9 +203,14 @@ function entriesOf(definition: Definition, steps: readonly FieldStep[], current:
  * The author's run strips a field that its schema lacks, or lacks in the stored variant. A step
  * would give that field a meaning. @throws VALIDATION where that run refuses such a field.
  */
-function withoutUndeclared({ definition, draft, author, declared }: Context, change: Fields): Fields {
+function withoutUndeclared({ definition, draft, current, author, declared }: Context, change: Fields): Fields {
   if (declared === undefined) return change
-  if (fieldsOf(definition).passesUndeclared && draft.notes.names.variants === undefined) return change
+  // The names come from a run with a wrong id, so a validator that stops there has shown too few.
+  const mayLackNames = () =>
+    Object.keys(change).some(name => !declared.includes(name)) &&
+    stopsAtFirstIssue(definition.schema, current, definition.key)
+  if (draft.notes.names.variants === undefined && (fieldsOf(definition).passesUndeclared || mayLackNames()))
+    return change
   const isDeclared = (place: Place): boolean => author(place.slice(0, -1))?.has(place.at(-1)) !== false
   mapChange(change, (value, place) => {
     const isRefused = value !== undefined && (place.length > 1 || isOperator(value))

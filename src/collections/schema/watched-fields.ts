@@ -61,3 +61,9 @@ export function refusedNames(schema: StandardSchemaV1, input: object): string[] 
   const issues = resultAtOnce(schema, Object.fromEntries(Object.keys(input).map(name => [name, Symbol()])))?.issues
   return issues && Array.from(issues, issue => String(issueOf(issue).path[0]))
 }
+
+/** Whether a wrong id keeps the schema from reading other fields, as with `abortEarly`. */
+export function stopsAtFirstIssue(schema: StandardSchemaV1, valid: object, key: string): boolean {
+  const [all, some] = [valid, { ...valid, [key]: Symbol() }].map(input => watchedRun(schema, input).get('[]')!.asked)
+  return [...all!].some(name => !some!.has(name))
+}

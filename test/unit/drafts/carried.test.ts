@@ -1,4 +1,5 @@
 /** Drafts that steps carry, in the cases that `step-laws.test.ts` does not draw. */
+import * as v from 'valibot'
 import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { draftedEdit, needsBase } from '../../../src/collections/drafted/edit.ts'
@@ -62,6 +63,18 @@ describe('D39 a function gets the output of the former schema', () => {
     )
     expect(result).toEqual({ document: { id: 'a', price: 600 }, reasons: [] })
   })
+})
+
+it('D39 an update keeps its fields if the validator stops at its first issue', async () => {
+  const schemaWith = (name: string) =>
+    v.config(v.object({ id: v.string(), [name]: v.string(), seen: v.number() }), { abortEarly: true })
+  const result = await carry(
+    releaseOf(schemaWith('title')),
+    releaseOf(schemaWith('name'), renameField('title', 'name')),
+    { title: 'Oat', seen: 1 },
+    db => [db.draft.rows.update('a', { title: 'Rye' }), db.draft.rows.update('a', { seen: increment(1) })],
+  )
+  expect(result).toEqual({ document: { id: 'a', name: 'Rye', seen: 2 }, reasons: [] })
 })
 
 it('D39 an update that has become empty commits, and the key counts as given', async () => {

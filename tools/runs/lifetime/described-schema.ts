@@ -26,6 +26,7 @@ export const scalar = (type: string, allows = (_: unknown) => true): Described =
 export const withFallback = (innerType: Described, fallback: unknown): Described =>
   described({ type: 'catch', innerType }, value => ({ value: resultOf(innerType, value).issues ? fallback : value }))
 
+/** Unlike zod, it stops at its first issue, as other validators may. */
 export const object = (shape: Readonly<Record<string, Described>>): Described =>
   described({ type: 'object', shape }, input => {
     const value: Record<string, unknown> = {}
