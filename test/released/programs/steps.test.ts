@@ -122,7 +122,7 @@ testProgram(
     const without = await open({ forgotten: collections.forgotten })
     await without.collections.forgotten.put({ id: 'b' })
     await without.drafts.ready
-    expect(without.drafts.current!.map(({ state }) => state)).toEqual(['pending', 'pending'])
+    expect(without.drafts.current!.map(({ code }) => code)).toEqual([undefined, undefined])
     await without.close()
     const db = await open(collections)
     await expect.poll(() => db.drafts.current?.map(({ code }) => code), { timeout: 20_000 }).toEqual(['VALIDATION'])
