@@ -46,6 +46,9 @@ export function collectionLayer<C extends CollectionDefinitions>(
   return layerOf(definitions, onEvent, builds)
 }
 
+/** What `onWarning` would get at the start, for a host. */
+export const warningsOf = (given: CollectionDefinitions): Iterable<string> => migrationWarnings(definitionsOf(given))
+
 function onceEach(onWarning: (message: string) => void): (message: string) => void {
   const warned = new Set<string>()
   return message => {

@@ -6,10 +6,7 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { RequestCounts } from '../../../src/base/request-counts.ts'
-import { migrationWarnings } from '../../../src/collections/migrations/warnings.ts'
-import type { Definition } from '../../../src/collections/schema/definitions.ts'
 import type { CollectionLayer, DatabaseEvent, NoNames, Rules } from '../../../src/index.ts'
-import { printOnce } from '../../../src/sync/rules/warn-once.ts'
 import {
   type Destination,
   GuestHost,
@@ -19,6 +16,7 @@ import {
   memberWarnings,
   newerRules,
   policyOf,
+  printOnce,
   refusal,
   rulesOf,
 } from '../../../src/sync/server/guest-host.ts'
@@ -113,7 +111,7 @@ export async function collectionsOf(
   print?: (warning: string) => void,
 ): Promise<CollectionLayer<NoNames> | undefined> {
   if (rules?.collections === undefined) return undefined
-  const { collectionLayer } = await import('../../../src/collections/layer.ts')
+  const { collectionLayer, warningsOf } = await import('../../../src/collections/layer.ts')
   const layer = collectionLayer(
     rules.collections,
     onEvent,
@@ -121,7 +119,7 @@ export async function collectionsOf(
     undefined,
     print && (text => printOnce({ rules, print }, text)),
   )
-  for (const warning of migrationWarnings(layer.declared as readonly Definition[])) print?.(warning)
+  for (const warning of warningsOf(rules.collections)) print?.(warning)
   layer.assertKeepMutators(rules.calls)
   await layer.load?.()
   return layer

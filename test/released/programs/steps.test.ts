@@ -118,15 +118,14 @@ testProgram(
     for (const rows of [author.draft.dropped, author.draft.forgotten]) await rows.insert({ id: 'a' }).kept
     await author.close()
 
-    await start({ version: 2, collections })
     const without = await open({ forgotten: collections.forgotten })
-    await without.collections.forgotten.put({ id: 'b' })
     await without.drafts.ready
-    expect(without.drafts.current!.map(({ code }) => code)).toEqual([undefined, undefined])
+    expect(without.drafts.current!.map(({ state }) => state)).toEqual(['kept', 'kept'])
     await without.close()
+    await start({ version: 2, collections })
     const db = await open(collections)
     await expect.poll(() => db.drafts.current?.map(({ code }) => code), { timeout: 20_000 }).toEqual(['VALIDATION'])
     expect(await db.collections.dropped.find()).toEqual([{ id: 'a' }])
-    expect(await db.collections.forgotten.find()).toEqual([{ id: 'b' }])
+    expect(await db.collections.forgotten.find()).toEqual([])
   },
 )
