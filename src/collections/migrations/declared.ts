@@ -187,3 +187,21 @@ function orderFaultOf(step: FieldStep, earlier: readonly FieldStep[]): string | 
   }
   return undefined
 }
+
+/** The same version, whose conversions warn if they clear a value of a document or a draft. */
+export function warningOfCleared(migration: Migration, collection: string, print: (text: string) => void): Migration {
+  const steps = migration.steps.map((step): FieldStep => {
+    if (step.kind !== 'convertField') return step
+    const warning = `${textOf(step)} in version ${migration.version} of "${collection}" has returned undefined, which clears the value; unless you mean that, return a result for every value, or throw`
+    const { convert } = step
+    return {
+      ...step,
+      convert(value) {
+        const result = convert(value)
+        if (result === undefined) print(warning)
+        return result
+      },
+    }
+  })
+  return { ...migration, steps }
+}

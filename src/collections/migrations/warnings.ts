@@ -1,6 +1,6 @@
 /** Likely mistakes in the steps. A correct program may resemble each, so none is refused. */
 import type { Declared } from './declared.ts'
-import { type FieldStep, type Migration, type StepPath, stepsAfter, stepsStartAt, textOf } from './steps.ts'
+import { type FieldStep, type StepPath, stepsAfter, stepsStartAt, textOf } from './steps.ts'
 import { finalPathOf, missingStarIn, nearPathIn, targetsOf, withStarAt } from './targets.ts'
 
 /** The mistakes that show without a document. */
@@ -41,21 +41,3 @@ const renameInto = (field: StepPath, steps: readonly FieldStep[]): FieldStep | u
     const path = step.kind === 'renameField' && finalPathOf(field, steps.slice(0, i))
     return path && targetsOf(step)[0]!.every((name, at) => name === '*' || name === path[at])
   })
-
-/** The same version, whose conversions warn if they clear a value of a document or a draft. */
-export function warningOfCleared(migration: Migration, collection: string, print: (text: string) => void): Migration {
-  const steps = migration.steps.map((step): FieldStep => {
-    if (step.kind !== 'convertField') return step
-    const warning = `${textOf(step)} in version ${migration.version} of "${collection}" has returned undefined, which clears the value; unless you mean that, return a result for every value, or throw`
-    const { convert } = step
-    return {
-      ...step,
-      convert(value) {
-        const result = convert(value)
-        if (result === undefined) print(warning)
-        return result
-      },
-    }
-  })
-  return { ...migration, steps }
-}
