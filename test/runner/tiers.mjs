@@ -146,7 +146,7 @@ export const gated = {
       network/routers/* network/rtc network/rtc-adoption network/rtc-conformance network/rtc-own-stack
       network/signaling-attack network/tcp
       package/runtimes
-      releases/released-arguments
+      releases/released-arguments releases/released-cap
       releases/released-command releases/released-mixed releases/released-new-server releases/released-queries
       releases/released-peers releases/released-switches releases/released-sync
       releases/released-tickets releases/released-upgrade releases/released-words

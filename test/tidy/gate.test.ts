@@ -18,7 +18,7 @@ describe('the gate', () => {
     const { jobs: basic } = planOf([])
     expect(jobs.map(({ name }) => name)).toEqual(all.map(({ name }) => name))
     const withoutStores =
-      /released-(arguments|command|mixed|new-server|peers|queries|switches|sync|tickets|upgrade|words)\./
+      /released-(arguments|cap|command|mixed|new-server|peers|queries|switches|sync|tickets|upgrade|words)\./
     const kept = namesIn(all).filter(name => /released|lifetime-plans/.test(name) && !withoutStores.test(name))
     const wanted = [...namesIn(basic), ...kept]
     expect(wanted.filter(name => !gated.includes(name))).toEqual([])
