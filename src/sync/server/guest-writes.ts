@@ -524,7 +524,7 @@ export class GuestWrites {
   private async applyWrite(tx: CoreTransaction, request: WriteRequest, isMember: boolean): Promise<void> {
     const { who } = this.writer
     const { documents, writeRules, readRule } = this.host
-    const { pause } = this.time
+    const pause = this.time.pauseOfWrite(tx)
     const { additions } = request
     if (additions !== undefined) await this.additions.admit(tx, additions, await readRule.decided(who, tx))
     const notes = request.ops.filter(({ key }) => isNote(key))

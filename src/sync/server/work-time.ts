@@ -2,10 +2,12 @@
 
 import type { Budget } from '../../base/budget.ts'
 import type { Tenant } from '../../base/shares.ts'
+import { batchOpsMax } from '../../core-ports/limits.ts'
 import { pause } from '../../core-ports/pause.ts'
+import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import type { Clock } from '../../platform.ts'
-import { overLimit } from '../protocol/errors.ts'
+import { ForGuest, overLimit } from '../protocol/errors.ts'
 import type { GuestLimits } from '../rules/limits.ts'
 import type { OwnTurns } from './own-turns.ts'
 
@@ -56,6 +58,20 @@ export class WorkTime {
   /** Call it between the steps of the work: others go first if the turn is used up. */
   readonly pause = async (): Promise<void> => {
     if (this.turnEndMs === undefined || this.host.clock.now() >= this.turnEndMs) await this.turn()
+  }
+
+  /**
+   * As `pause`, but refuses a write past `batchOpsMax` keys once `ruleMs` is over. It might time
+   * out otherwise, and apps fall back to batches only on TOO_LARGE.
+   */
+  pauseOfWrite({ writes }: CoreTransaction): () => Promise<void> {
+    const { clock, limits } = this.host
+    const endMs = clock.now() + limits.ruleMs
+    return () => {
+      if (writes.size <= batchOpsMax || clock.now() <= endMs) return this.pause()
+      const cause = `this write has over ${batchOpsMax} keys, and exceeds ruleMs (${limits.ruleMs})`
+      return Promise.reject(new ForGuest(tooLargeCommit(cause)))
+    }
   }
 
   private turn(): Promise<void> {

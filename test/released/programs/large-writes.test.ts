@@ -56,6 +56,20 @@ testProgram('0.7', 'a large call that is too slow is refused once, so the app ca
   expect([runs, setting.site.errors]).toEqual([1, []])
 })
 
+testProgram('0.7', "a guest's own large write is refused on a slow host, before it can time out", async setting => {
+  const ruleMs = 500
+  let delayMs = ruleMs + 10
+  function allow(): boolean {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, delayMs)
+    delayMs = 0
+    return true
+  }
+  const db = await hosted(setting, { ...rulesWith({}, ruleMs), write: { notes: { collection: 'notes', allow } } })
+  await expect(db.collections.notes.deleteMany({})).rejects.toMatchObject({ ...tooLarge, maybeCommitted: false })
+  expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
+  expect(setting.site.errors).toEqual([])
+})
+
 testProgram('0.7', 'import keeps its batches small', async ({ harmony, site, entries }) => {
   const before = await site.peer<Notebooks>(harmony, 'laptop', app)
   await fill(before, 4, 4)
