@@ -75,7 +75,7 @@ export class OwnWrites {
   private entries: number[] | undefined
   private keysMax = commitKeysMax
   /** The keys of the largest write that was planned, even if it has not arrived here. */
-  plannedKeys = 0
+  private plannedKeys = 0
 
   /** Counts index entries towards `batchOpsMax`, for a job that splits its batches on TOO_LARGE. */
   keepSmall(): void {
@@ -86,6 +86,11 @@ export class OwnWrites {
   plan(keys: number): void {
     this.plannedKeys = Math.max(this.plannedKeys, keys)
     if (keys > this.keysMax) throw tooManyEntries('a transaction writes', this.keysMax)
+  }
+
+  /** Whether it has or plans more than `batchOpsMax` keys, as only index entries allow. */
+  get isLarge(): boolean {
+    return Math.max(this.size, this.plannedKeys) > batchOpsMax
   }
 
   get size(): number {

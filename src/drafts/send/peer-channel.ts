@@ -19,6 +19,7 @@ import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
 import type { Insert } from '../../database/transaction/defaults.ts'
 import { isOwnConflict } from '../../database/transaction/inner-writes.ts'
+import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../format/built-in.ts'
 import { Inheritance } from '../format/inheritance.ts'
@@ -258,10 +259,14 @@ export class PeerChannel implements DraftChannel {
     if (isOfContent && count > 1) return this.execute(deliveries.slice(0, count >> 1), isLocal)
     if (isOwnConflict(cause)) return [{ reason: cause.message, cause }]
     if (reason !== undefined) return isLocal ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
-    const { clock } = this.options.core
-    if (running === undefined || !isHarmonyError(cause, 'TIMEOUT') || !(await hangs(clock, running))) throw cause
-    // Refuse the draft, or all later drafts would wait for it.
+    if (running === undefined || !isHarmonyError(cause, 'TIMEOUT')) throw cause
+    // Refuse a draft that would time out again, or all later drafts would wait for it.
     const { mutator } = deliveries[0]!.draft
+    if (phase === 'running' && attempt.tx.parts.some(({ writes }) => writes.isLarge)) {
+      const error = tooLargeCommit(`${mutator} writes too many keys to end in time`)
+      return [{ reason: error.message, cause: error }]
+    }
+    if (!(await hangs(this.options.core.clock, running))) throw cause
     return [{ reason: `${mutator} does not return; a mutator may await nothing but its transaction`, cause }]
   }
 }

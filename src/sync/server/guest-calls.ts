@@ -135,7 +135,7 @@ export class GuestCalls {
       return result
     } catch (error) {
       if (hasEnded || isHarmonyError(error, 'CLOSED')) throw error
-      if (tx.parts.some(({ writes }) => Math.max(writes.size, writes.plannedKeys) > batchOpsMax)) throw tooLarge()
+      if (tx.parts.some(({ writes }) => writes.isLarge)) throw tooLarge()
       this.host.report(error)
       // After the rollback, the function's database calls fail. If it hangs on something else, or
       // is always slow, all drafts behind this one would wait too.

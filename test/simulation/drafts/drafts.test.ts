@@ -7,6 +7,7 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { joinOnOpen } from '../../../src/database/joins.ts'
 import { openDrafts } from '../../../src/drafts/open-drafts.ts'
 import { openFileOutbox } from '../../../src/drafts/outbox/file-outbox.ts'
+import { collections, type NotebookTransaction, notesWith } from '../../released/notebooks.ts'
 
 const put: Mutator<string> = async (tx, key) => {
   const count = (await tx.get<number>(key)) ?? 0
@@ -29,6 +30,26 @@ it('a mutator that never returns is refused, and holds up neither other drafts n
   expect(hanging).toMatchObject({ state: 'refused', reason: expect.stringContaining('hang does not return') })
   expect(db.drafts.current).toHaveLength(1)
   expect(cluster.nowMs).toBeLessThan(30_000)
+})
+
+it.for([
+  [500, 'committed', undefined],
+  [10_500, 'refused', 'TOO_LARGE'],
+] as const)('a mutator that times out after %i keys ends as %s', async ([keys, state, code]) => {
+  const cluster = simulate('slow')
+  let resume = (): void => {}
+  const delay = new Promise<void>(resolve => (resume = resolve))
+  async function slow(tx: NotebookTransaction): Promise<void> {
+    await tx.collections.books.put({ id: 'diary' })
+    await tx.collections.notes.putMany(notesWith(keys))
+    await delay
+  }
+  const [peer] = await cluster.peers(1, { collections, mutators: { slow } })
+  const draft = peer!.db.mutate.slow()
+  await cluster.advance(12_000)
+  resume()
+  await cluster.run(Promise.allSettled([draft.committed]))
+  expect([draft.state, draft.code]).toEqual([state, code])
 })
 
 it('a draft can be withdrawn until it is sent', async () => {
