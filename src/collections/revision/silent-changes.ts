@@ -1,14 +1,12 @@
 /** Warns of results that are as documented, but that an app rarely means. */
-import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { isOperator, type Operator, type TextOperand } from '../../core-ports/encoding/operator.ts'
 import { isArray } from '../../core-ports/options.ts'
 import type { Fields } from '../format/layout.ts'
 import { areTimesInOrder, fieldOf, isRecord, type Path } from '../format/values.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
-import type { Shape } from '../schema/field-types.ts'
+import { declaredDefault, type Shape } from '../schema/field-types.ts'
 import { isPatch, ValueSet } from '../schema/operators.ts'
-import { resultAtOnce } from '../schema/validation.ts'
 
 /** A migration has run the schema, which has made a time of this stored value. */
 export function warnOfReplacedTime(definition: Definition, path: Path, stored: unknown, made: unknown): void {
@@ -35,7 +33,7 @@ export function warnOfSkippedDefaults(definition: Definition, stored: Fields, ch
     for (const [name, passed] of Object.entries(fields)) {
       if (!isOperator(passed)) continue
       const [found, result] = [fieldOf(before, name), fieldOf(after, name)]
-      const start = found === undefined ? (fieldOf(outer, name) ?? defaultIn(variants, name)) : undefined
+      const start = found === undefined ? (fieldOf(outer, name) ?? defaultIn(definition, variants, name)) : undefined
       if (start && wouldMatter(start, passed, result))
         definition.print!(
           `${passed.kind}() has found no "${fieldText(definition, [...path, name])}" in a document of "${definition.name}", so it has started from nothing, and not from that field's default; ${path.length === 0 ? 'give the default to stored documents with addField' : 'create the object around it first'}`,
@@ -47,11 +45,12 @@ export function warnOfSkippedDefaults(definition: Definition, stored: Fields, ch
   if (definition.print !== undefined) visit(change, stored, document, tree.root, [])
 }
 
-function defaultIn(variants: readonly Shape[], name: string): unknown {
-  for (const { fields, rest, defaultOf } of variants) {
-    const schema = (fieldOf(fields, name) ?? rest) as StandardSchemaV1 | undefined
-    const value = defaultOf ? defaultOf(name) : schema && fieldOf(resultAtOnce(schema, undefined), 'value')
-    if (value !== undefined) return value
+/** Skips a generated default: the app's function may count its calls, or throw. */
+function defaultIn({ schema }: Definition, variants: readonly Shape[], name: string): unknown {
+  for (const { fields, rest, defaults } of variants) {
+    const part = fieldOf(fields, name) ?? rest
+    const value = defaults ? fieldOf(defaults, name) : declaredDefault(schema['~standard'].vendor, part)
+    if (value !== undefined && typeof value !== 'function') return value
   }
   return undefined
 }

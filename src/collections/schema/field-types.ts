@@ -29,7 +29,7 @@ export interface Shape {
   /** The optional fields that have a default. */
   readonly defaulted?: readonly unknown[]
   /** Set if the object has the defaults, and not the schemas of its fields. */
-  readonly defaultOf?: (name: string) => unknown
+  readonly defaults?: Fields
   /** The schema of a list's elements, or of a map's values. */
   readonly rest?: unknown
   /** If `rest` holds only for some keys of a map, the schema of those. Others have any value. */
@@ -65,10 +65,17 @@ const piped = (first: Shape[], later: Shape[]): Shape[] =>
   first.some(isContainer) || !later.some(isContainer) ? first : [transform, ...later]
 const isContainer = ({ type }: Shape): boolean => type === 'object' || type === 'list'
 
+/** Zod 4 draws a generated default whenever its definition is copied. */
+const zodDefinitions = new WeakMap<object, Fields>()
+
 export function zodDefinition(schema: unknown): Fields {
   const { _zod, _def } = schema as { _zod?: { def: Fields }; _def: Fields }
   const own = _zod?.def ?? _def
-  return { ...own, name: (own['typeName'] as string | undefined)?.slice('Zod'.length).toLowerCase() ?? own['type'] }
+  if (!zodDefinitions.has(own)) {
+    const name = (own['typeName'] as string | undefined)?.slice('Zod'.length).toLowerCase() ?? own['type']
+    zodDefinitions.set(own, { ...own, name })
+  }
+  return zodDefinitions.get(own)!
 }
 
 const ofZod: Reader = (schema, isInput, inner) => {
@@ -153,11 +160,8 @@ const ofArkType: Reader = (schema, isInput, inner) => {
   const optional = props.filter(({ kind }) => kind === 'optional').map(({ key }) => key)
   const defaulted = props.filter(prop => 'default' in (prop['inner'] as Fields)).map(({ key }) => key)
   const others = index ? 'takes' : undeclared === 'delete' ? 'strips' : undefined
-  const defaultOf = (name: string): unknown => {
-    const given = (props.find(({ key }) => key === name)?.['inner'] as Fields | undefined)?.['default']
-    return typeof given === 'function' ? given() : given
-  }
-  return [{ type: 'object', fields, others, rest, pattern, optional, defaulted, defaultOf }]
+  const defaults = Object.fromEntries(props.map(prop => [prop['key'], (prop['inner'] as Fields)['default']]))
+  return [{ type: 'object', fields, others, rest, pattern, optional, defaulted, defaults }]
 }
 
 const readers: Readonly<Record<string, Reader>> = { zod: ofZod, valibot: ofValibot, arktype: ofArkType }
@@ -177,6 +181,19 @@ function wrapsMissing(vendor: string, schema: Fields): boolean {
 /** Whether a field is optional or nullable, or has a default. Its shapes must have been read. */
 export const mayLack = ({ fields, optional }: Shape, name: string): boolean =>
   optional?.includes(name) === true || lenient.has(fields![name] as object)
+
+/** The default as a schema declares it: a value, or a function. It runs no part of the schema. */
+export function declaredDefault(vendor: string, schema: unknown): unknown {
+  // A schema allows anything if it is missing, or if reading it has thrown.
+  if (shapesOf(vendor, 'input', schema).includes(anything)) return undefined
+  if (vendor === 'zod') {
+    const { defaultValue, innerType, in: first } = zodDefinition(schema)
+    return defaultValue === undefined ? declaredDefault(vendor, innerType ?? first) : defaultValue
+  }
+  const { type, default: value, wrapped } = schema as Fields
+  // The default of valibot's `nullable` replaces only `null`.
+  return value === undefined || type === 'nullable' ? declaredDefault(vendor, wrapped) : value
+}
 
 export const isReadable = (vendor: string): boolean => Object.hasOwn(readers, vendor)
 

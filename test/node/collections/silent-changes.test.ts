@@ -120,6 +120,8 @@ describe('an operator in a new entry', () => {
       ['"x.*.n"'],
     ],
     ['ArkType', type({ id: 'string', x: { '[string]': { n: 'number = 5' } } }), increment(1), ['"x.*.n"']],
+    ['a wrapped default', mapOf(z.int().prefault(5).nullable().pipe(z.int())), increment(1), ['"x.*.n"']],
+    ['a fallback', mapOf(z.int().catch(5)), increment(1), []],
     ['zero', mapOf(z.int().default(0)), increment(1), []],
     ['no default', mapOf(z.int()), increment(1), []],
     ['a list', mapOf(list.default([5])), arrayUnion(1), ['arrayUnion()']],

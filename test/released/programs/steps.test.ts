@@ -1,6 +1,9 @@
 /** Correct migrations and updates that resemble a mistake. They may get a warning, and no more. */
-import { expect } from 'vitest'
+import { type } from 'arktype'
+import * as v from 'valibot'
+import { expect, vi } from 'vitest'
 import { z } from 'zod'
+import { z as z3 } from 'zod/v3'
 import type { Database, Migrations } from '../../../src/api/types.ts'
 import { type Setting, testProgram } from './program.ts'
 
@@ -81,6 +84,32 @@ testProgram('0.7', 'an increment in a new entry starts from nothing', async sett
   const change = { lines: patch({ tea: patch({ count: increment(1) }) }) }
   const found = await visit(setting, schema, {}, rows => rows.update('a', change))
   expect(found).toEqual([{ id: 'a', lines: { tea: { count: 1 } } }])
+})
+
+testProgram('0.7', 'an increment in a new entry calls no function for the absent value', async setting => {
+  const { increment, patch } = setting.harmony
+  const draw = vi.fn(() => 5)
+  const zodOf = (count: z.ZodType) => z.object({ id, lines: z.record(id, z.object({ count })) })
+  const schemas = [
+    zodOf(z.int().default(draw)),
+    zodOf(z.int().catch(draw)),
+    zodOf(z.preprocess(count => count ?? draw(), z.int())),
+    z3.object({ id: z3.string(), lines: z3.record(z3.object({ count: z3.number().default(draw) })) }),
+    v.object({ id: v.string(), lines: v.record(v.string(), v.object({ count: v.optional(v.number(), draw) })) }),
+    type({ id: 'string', lines: { '[string]': { count: ['number', '=', () => draw()] } } }),
+  ]
+  const calls: number[] = []
+  for (const schema of schemas)
+    await visit(setting, schema, {}, async rows => {
+      const add = (name: string) => rows.update('a', { lines: patch({ [name]: patch({ count: increment(1) }) }) })
+      await rows.put({ id: 'a', lines: { tea: { count: 1 } } })
+      // The first operator reads the schema's description, for which zod draws its defaults.
+      await add('tea')
+      draw.mockClear()
+      await add('rye')
+      calls.push(draw.mock.calls.length)
+    })
+  expect(calls).toEqual(schemas.map(() => 0))
 })
 
 testProgram('0.7', 'under a stricter rule, a list fails until a further version repairs it', async setting => {
