@@ -25,6 +25,7 @@ import {
   type Input,
   initial,
   type Origin,
+  outdatedVersion,
   type State,
   step,
   type Want,
@@ -334,6 +335,10 @@ export class Driver {
   /** The drafts come first, because their writes decide what the results read. */
   private async loadDrafts(head: Base, loader: Loader, drafts: readonly Call[]): Promise<View> {
     if (drafts.length > 0) await loader.watermark()
+    const { base, frame } = this.state
+    // On an empty replacement, each draft would fail once for each read, only to name its rows.
+    if (drafts.length > 0 && head !== base && frame !== undefined && base.version !== outdatedVersion)
+      await loader.again(frame.value.preview.executions.slice(), base.known!)
     for (let round = 0; ; round++) {
       const preview = await this.preview(this.groundOf(head), drafts)
       loader.assertHeld()

@@ -1,11 +1,13 @@
 /** Fetches the rows that a guest lacks, from the snapshot that the screen has pinned. */
 import { copyBytes } from '../../base/bytes.ts'
 import { isHarmonyError } from '../../base/errors.ts'
-import { keyText } from '../../base/key-map.ts'
+import { KeyMap, keyText } from '../../base/key-map.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { inState, readOptions } from '../../core-ports/options.ts'
 import type { CoreSnapshot, Source } from '../../core-ports/ports.ts'
 import { coveredBy } from '../../database/transaction/merged-page.ts'
+import { systemRows } from '../../raft-group/system-rows.ts'
+import type { Execution } from '../preview/executions.ts'
 import type { Lack } from '../preview/trace.ts'
 import { expired } from './expired.ts'
 import { nameOf, rangeOfKey } from './known-reads.ts'
@@ -92,6 +94,22 @@ export class Loader {
     const answers = await Promise.all([...groups.values()].map(group => this.askTogether([...group.values()])))
     this.assertHeld()
     for (const rows of answers) this.options.onRows(rows)
+  }
+
+  /** Loads the keys that these runs have asked the former rows for. @throws As `forDrafts`. */
+  async again(executions: readonly Execution[], former: KnownRows): Promise<void> {
+    const { known } = this.options
+    const keys = new KeyMap<Uint8Array>()
+    for (const { trace } of executions) {
+      for (const { key } of trace.keys) if (former.get(key) !== undefined) keys.set(key, key)
+      for (const key of trace.assumed) keys.set(key, key)
+    }
+    const isLacking = (key: Uint8Array): boolean => known.get(key) === undefined && !known.denialOf(keyText(key))
+    const load = (some: readonly Uint8Array[]) => this.forDrafts(some.filter(isLacking).map(key => ({ keys: [key] })))
+    // The catalog says which keys may share a request.
+    const catalog = keys.get(systemRows.catalog.from)
+    if (catalog !== undefined) await load([catalog])
+    if (catalog === undefined || known.layout !== undefined) await load(keys.values)
   }
 
   private async askTogether(lacks: readonly Lack[]): Promise<Loaded> {

@@ -3,6 +3,8 @@ import { describe, expect, test, vi } from 'vitest'
 import type { Draft } from '../../../src/api/types.ts'
 import { Call } from '../../../src/drafts/life/call.ts'
 import type { FieldDraft } from '../../../src/drafts/life/field-draft.ts'
+import { PreviewRun } from '../../../src/drafts/preview/preview-run.ts'
+import { Loader } from '../../../src/drafts/screen/loader.ts'
 import { editText, patch } from '../../../src/index.ts'
 import { play, prefixesOf } from './typing-scene.ts'
 
@@ -239,3 +241,17 @@ describe('D42 an edit inherits the start of a predecessor', () => {
     }),
   )
 })
+
+test('D8 a guest that loads its unchanged rows again runs none of its drafts again', () =>
+  play(async ({ open, sleep, stored, disconnect, reconnect }) => {
+    const tab = await open()
+    await disconnect()
+    for (const banned of 'abcdefgh') tab.db.draft.notes.update(1, { banned })
+    await sleep()
+    const sending = vi.spyOn(tab.outbox, 'noteAttempt').mockReturnValue(new Promise(() => {}))
+    const [runs, loads] = [vi.spyOn(PreviewRun.prototype, 'begin'), vi.spyOn(Loader.prototype, 'forDrafts')]
+    await reconnect()
+    const counts = [runs.mock.calls.length, loads.mock.calls.length > 0]
+    for (const spy of [sending, runs, loads]) spy.mockRestore()
+    expect([...counts, tab.shown.at(-1)]).toEqual([0, true, await stored()])
+  }))
