@@ -169,11 +169,14 @@ async function download(file) {
 
 async function downloadFrom(url, file) {
   const response = await fetch(url, { cache: 'no-cache' })
+  // Chromium keeps the worker's compiled code only with a response that was fetched.
+  const original = file === build.worker && !response.redirected ? response.clone() : undefined
+  // A download that breaks off fails here, before any cache has changed.
   const body = await response.blob()
   const text = file in build.pages ? await body.text() : undefined
   const isRight = text === undefined ? !isFallback(file, response) : build.pages[file].every(name => text.includes(name))
-  // A copy, because a navigation refuses a response that was redirected.
-  if (response.status === 200 && isRight) return new Response(body, response)
+  // Otherwise a copy, because a navigation refuses a response that was redirected.
+  if (response.status === 200 && isRight) return original ?? new Response(body, response)
   if (build.required.includes(file) || response.status === 429 || response.status >= 500)
     throw new Error('the server does not have ' + file + ' of this build (status ' + response.status + ')')
 }
@@ -238,12 +241,15 @@ async function networkFirst(request, file) {
   return stored === undefined ? fetching : partOf(stored, request)
 }
 
+// A page's policy also applies to the address of a response. A copy has that of its request.
+const wholeOf = (stored, { url }) => (stored.url === '' || stored.url === url ? stored : new Response(stored.body, stored))
+
 // Audio and video seek with ranges. HTTP allows the whole file as the answer to several ranges.
 async function partOf(stored, request) {
   const [, first, last] = /^bytes=(\\d*)-(\\d*)$/i.exec(request.headers.get('range')) ?? []
   const version = request.headers.get('if-range')
   const isSame = version === null || ['etag', 'last-modified'].some(name => stored.headers.get(name) === version)
-  if (!(first || last) || !isSame) return stored
+  if (!(first || last) || !isSame) return wholeOf(stored, request)
   const body = await stored.blob()
   const from = first ? Number(first) : Math.max(0, body.size - Number(last))
   const to = first && last ? Math.min(Number(last) + 1, body.size) : body.size

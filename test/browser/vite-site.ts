@@ -19,6 +19,8 @@ export interface App {
   readonly config: (cdn: string) => InlineConfig
   /** Which server has a file of the build. By default the site has all. */
   readonly placeOf?: (file: string) => 'site' | 'cdn' | 'both'
+  /** Sees each request first. It may add headers, or answer in place of the server. */
+  readonly intercept?: (url: string, response: http.ServerResponse) => void
 }
 
 const types: Record<string, string> = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' }
@@ -50,6 +52,8 @@ export async function publish(release: string, app: App, options: plugin.Harmony
   const missed: string[] = []
   async function serve(place: 'site' | 'cdn', prefix: string): Promise<string> {
     const server = http.createServer(({ url = '' }, response) => {
+      app.intercept?.(url, response)
+      if (response.headersSent) return
       const file = url.slice(prefix.length).split('?')[0]!
       const path = join(root, 'dist', file)
       const isHere = url.startsWith(prefix) && [place, 'both'].includes(app.placeOf?.(file) ?? 'site')
