@@ -66,13 +66,16 @@ function withInlinableConstants(bundle: string): string {
 /**
  * An app's bundler cannot minify a string. The output of Vite's minifier is 3 % smaller after gzip
  * than that of esbuild. Functions and classes keep their names for stack traces, which costs 4 %.
+ *
+ * One character beyond Latin-1 makes a browser keep the whole script with two bytes for each. The
+ * minifier escapes none in tagged templates and legal comments, so a test checks the result.
  */
 function minified(script: string): string {
   const keepNames = { function: true, class: true }
   const { code, errors } = minifySync('worker.js', script, {
     mangle: { keepNames },
     compress: { target: browserTarget, keepNames },
-    codegen: { legalComments: 'inline' },
+    codegen: { legalComments: 'inline', asciiOnly: true },
   })
   if (errors.length > 0) throw new Error(`the worker cannot be minified: ${errors[0]!.message}`)
   return code

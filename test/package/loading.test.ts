@@ -32,6 +32,13 @@ it('no script creates an error while it loads', () => {
   expect(JSON.parse(created)).toEqual([])
 })
 
+// `scripts/inline-worker.ts` says why.
+it('the worker has only ASCII characters, and keeps its legal comments', () => {
+  const script = readFileSync(join(root, 'dist/browser/worker.js'), 'utf8')
+  expect(script.match(/\P{ASCII}.{0,40}/gu)).toBeNull()
+  expect(script).toContain('/*! noble-ed25519 - MIT License')
+})
+
 it("a database works in Node.js without the text coders, which Jest's jsdom lacks", () => {
   const program = `
     delete globalThis.TextEncoder
