@@ -10,6 +10,8 @@ import type { Bridge } from '../../../src/rpc/bridge.ts'
 import type { CoreWait, Reporter, ReportListener } from '../../network/opening-wire.ts'
 
 const reportEveryMs = 1000
+/** An opening makes dozens of requests, and most take less time than their reports would. */
+const gatherMs = 100
 
 /** Empty unless a core of this realm opens, or joins for `open`. */
 const reporting = new Set<Progress>()
@@ -30,7 +32,9 @@ export class Progress {
   private page: Bridge<ReportListener> | undefined
   /** In the order in which they were made. */
   private readonly requests = new Set<{ what: CoreWait }>()
+  private reportedWait: CoreWait = 'core'
   private reportedMs = 0
+  private gathering: ReturnType<typeof setTimeout> | undefined
   private pulse: ReturnType<typeof setInterval> | undefined
 
   constructor(connect: (own: Reporter) => Bridge<ReportListener> | undefined) {
@@ -79,17 +83,31 @@ export class Progress {
   follow(what: CoreWait, answer: Promise<unknown>): void {
     const request = { what }
     this.requests.add(request)
-    if (this.requests.size === 1) this.report()
+    if (this.requests.size === 1) this.advanced()
     const answered = (): void => {
       const [oldest] = this.requests
       this.requests.delete(request)
-      if (oldest === request) this.report()
+      if (oldest === request) this.advanced()
     }
     answer.then(answered, answered)
   }
 
   worked(): void {
     if (performance.now() - this.reportedMs >= reportEveryMs) this.report()
+  }
+
+  /**
+   * The end of a reported wait is not gathered. If the thread hangs next, no timer runs, and the
+   * page would blame an answered request, or wait for the slot without a limit.
+   */
+  private advanced(): void {
+    if (this.reportedWait !== 'core' && this.reportedWait !== this.currentWait()) this.report()
+    else this.gathering ??= setTimeout(() => this.report(), gatherMs)
+  }
+
+  private currentWait(): CoreWait {
+    const [oldest] = this.requests
+    return oldest?.what ?? 'core'
   }
 
   private resume(): void {
@@ -101,11 +119,18 @@ export class Progress {
     reporting.delete(this)
     this.requests.clear()
     clearInterval(this.pulse)
+    this.endGathering()
+  }
+
+  private endGathering(): void {
+    clearTimeout(this.gathering)
+    this.gathering = undefined
   }
 
   private report(): void {
-    const [oldest] = this.requests
+    this.endGathering()
+    this.reportedWait = this.currentWait()
     this.reportedMs = performance.now()
-    void this.page?.remote.progress({ waitsFor: oldest?.what ?? 'core' })
+    void this.page?.remote.progress({ waitsFor: this.reportedWait })
   }
 }

@@ -93,3 +93,56 @@ it('a core that joins is silent while its oldest request is not answered, whatev
   stop()
   expect(vi.getTimerCount()).toBe(0)
 })
+
+it('a core gathers quick requests, and then reports the one that stalls', async () => {
+  const { progress, taken } = reporting()
+  await progress.whileOpening(async () => {
+    taken()
+    for (let i = 0; i < 50; i++) await waitingFor('opfs', Promise.resolve())
+    void waitingFor('indexeddb', new Promise(() => {}))
+    await vi.advanceTimersByTimeAsync(99)
+    expect(taken()).toEqual([])
+    await vi.advanceTimersByTimeAsync(60_000)
+    expect(taken()).toEqual([{ waitsFor: 'indexeddb' }])
+  })
+})
+
+it('a steady stream of answers does not postpone their report', async () => {
+  const { progress, taken } = reporting()
+  await progress.whileOpening(async () => {
+    taken()
+    for (let ms = 7; ms < 2000; ms += 7) void waitingFor('opfs', sleep(ms))
+    await vi.advanceTimersByTimeAsync(1000)
+    expect(taken()).toEqual(Array(9).fill({ waitsFor: 'opfs' }))
+  })
+})
+
+it.each(['slot', 'locks'])('the end of a reported wait for the %s needs no timer', async waitsFor => {
+  const { progress, taken } = reporting()
+  await progress.whileOpening(async () => {
+    taken()
+    void waitingFor('locks', pause(5))
+    if (waitsFor === 'slot') progress.waitsForSlot()
+    expect(taken()).toEqual(waitsFor === 'slot' ? [{ waitsFor }] : [])
+    await vi.advanceTimersByTimeAsync(4999)
+    expect(taken()).toEqual(waitsFor === 'slot' ? [] : [{ waitsFor }])
+    await vi.advanceTimersByTimeAsync(1)
+    expect(taken()).toEqual([{ waitsFor: 'core' }])
+  })
+})
+
+it.each(['succeeds', 'fails', 'is stopped'])('no timer outlives an opening that %s', async end => {
+  const { progress, taken, stop } = reporting()
+  let answer = (): void => {}
+  const late = new Promise<void>(resolve => (answer = resolve))
+  const opening = progress.whileOpening(async () => {
+    void waitingFor('opfs', late)
+    if (end === 'fails') throw new Error('the disk is full')
+    if (end === 'is stopped') await new Promise(stop)
+  })
+  opening.catch(() => {})
+  await vi.advanceTimersByTimeAsync(0)
+  answer()
+  await late
+  expect([taken(), vi.getTimerCount()]).toEqual([[{ waitsFor: 'core' }], 0])
+})
