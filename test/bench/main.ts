@@ -315,7 +315,9 @@ start (not on Windows)
     floor: a worker that only reads one file. The last two are installed as for app.
   Cases: ${startCaseNames.join(', ')}
     first-visit     at 100 ms and 10 Mbit/s, with the KiB and the scripts that it loads
-    service-worker  what HarmonyDB's app loads until it can start without a network
+    service-worker  the same with HarmonyDB's service worker, and all that it stores
+    member          the same as a member of a host's room, with the service worker
+    reload, service-worker-reload, member-reload: later reloads of these three
     --seconds N is the quiet time before each reload. Lines of --json are those of app, or have kiB.
 
 transactions

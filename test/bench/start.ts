@@ -3,17 +3,26 @@
  * what its browser loads. Engines take turns.
  */
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Host } from '../../platform/node/hosting/entry.ts'
 import type { Browser } from '../engines/driver/browser.ts'
 import type { Tab } from '../engines/driver/tab.ts'
 import { inNewBrowser, installedBrowsers, useStorageAndWorker } from './app/browsers.ts'
 import { type Gzipped, gzipped, type Site, startSite } from './app/site.ts'
 import { median } from './measure.ts'
 import { aligned } from './report.ts'
-import { buildApp, type StartPage, shownRows } from './start/apps.ts'
+import { buildApp, type SetUp, type StartPage, shownRows } from './start/apps.ts'
+import { attachHost } from './start/host.ts'
 import { type Report, rotated, type SuiteOptions } from './suite-options.ts'
 import { shownMs, type Timed, timeLines, timeTable } from './times.ts'
 
-export const startCaseNames: readonly string[] = ['first-visit', 'reload', 'service-worker']
+/** The cases of each set-up: its first visit, and its later reloads. */
+const setUps: readonly { readonly setUp: SetUp; readonly first: string; readonly later: string }[] = [
+  { setUp: 'plain', first: 'first-visit', later: 'reload' },
+  { setUp: 'service-worker', first: 'service-worker', later: 'service-worker-reload' },
+  { setUp: 'member', first: 'member', later: 'member-reload' },
+]
+
+export const startCaseNames: readonly string[] = setUps.flatMap(({ first, later }) => [first, later])
 
 const line = { bitsPerSecond: 10_000_000, delayMs: 100 }
 /** Browsers cache the compiled code of a script only when they have seen it twice. */
@@ -21,6 +30,12 @@ const reloads = { ignored: 2, measured: 3 }
 
 declare const shown: StartPage['shown']
 declare const fill: StartPage['fill']
+
+interface App {
+  readonly setUp: SetUp
+  readonly engine: string
+  readonly files: Gzipped
+}
 
 interface Loaded {
   readonly case: string
@@ -37,13 +52,16 @@ export async function reportStart(given: SuiteOptions, sizes: readonly number[])
     failures++
     progress(why instanceof Error ? why.message : `${why}`)
   }
-  const sites = new Map<string, Gzipped>()
-  for (const engine of options.engines) {
-    const files = await buildApp(options, engine)
-    if (typeof files !== 'string') sites.set(engine, gzipped(files))
-    else (options.isChosen ? fail : progress)(`skipping ${engine}: ${files}`)
+  const chosen = setUps
+    .filter(({ first, later }) => cases.includes(first) || cases.includes(later))
+    .map(one => ({ ...one, sites: new Map<string, Gzipped>() }))
+  for (const { setUp, sites } of chosen) {
+    for (const engine of options.engines.filter(name => setUp === 'plain' || name.startsWith('harmonydb'))) {
+      const files = await buildApp(options, engine, setUp)
+      if (typeof files !== 'string') sites.set(engine, gzipped(files))
+      else (options.isChosen ? fail : progress)(`skipping ${engine}: ${files}`)
+    }
   }
-  const engines = [...sites.keys()]
   const lines: object[] = []
   const tables: string[] = []
   for (const browser of installedBrowsers(options, () => failures++)) {
@@ -54,30 +72,27 @@ export async function reportStart(given: SuiteOptions, sizes: readonly number[])
       const scripts = [...sent.keys()].filter(file => /\.(js|wasm)$/.test(file)).length
       loaded.set(`${name} ${engine}`, { case: name, engine, kiB, scripts })
     }
-    const visit = (files: Gzipped, use: (tab: Tab, site: Site) => Promise<void>) =>
-      inNewBrowser(browser, options, started => onSite(started, options, files, use)).catch(fail)
-    for (let round = 1; round <= rounds && cases.some(name => name !== 'service-worker'); round++) {
-      for (const engine of rotated(engines, round)) {
+    for (let round = 1; round <= rounds; round++) {
+      const turns = chosen.flatMap(one =>
+        rotated([...one.sites], round).map(([engine, files]) => ({ ...one, engine, files })),
+      )
+      for (const { setUp, first, later, engine, files } of turns) {
         const note = (name: string, ms: number): void => {
           if (cases.includes(name)) times.push({ case: name, engine, ms })
           progress(`round ${round} of ${rounds}, ${browser}: ${engine} ${name}: ${shownMs(ms)}`)
         }
-        await visit(sites.get(engine)!, async (tab, site) => {
-          note('first-visit', await untilRows(tab, 0))
-          noteLoaded('first-visit', engine, site)
-          if (cases.includes('reload')) note('reload', await laterReloads(tab, site, options))
-        })
+        const visit = async (tab: Tab, site: Site): Promise<void> => {
+          note(first, await untilRows(tab, 0))
+          if (setUp !== 'plain') await tab.run(async () => void (await navigator.serviceWorker.ready))
+          noteLoaded(first, engine, site)
+          if (cases.includes(later)) note(later, await laterReloads(tab, site, options))
+        }
+        await inNewBrowser(browser, options, started =>
+          onSite(started, options, { setUp, engine, files }, visit),
+        ).catch(fail)
       }
     }
-    for (const engine of engines.filter(name => name.startsWith('harmonydb') && cases.includes('service-worker'))) {
-      const files = await buildApp(options, engine, true)
-      await visit(gzipped(files as Exclude<typeof files, string>), async (tab, site) => {
-        await untilRows(tab, 0)
-        await tab.run(async () => void (await navigator.serviceWorker.ready))
-        noteLoaded('service-worker', engine, site)
-      })
-    }
-    const found = timeLines(startCaseNames, engines, times)
+    const found = timeLines(startCaseNames, options.engines, times)
     lines.push(...[...found, ...loaded.values()].map(one => ({ suite: 'start', browser, ...one })))
     const rows = [...loaded.values()].map(one => [one.case, one.engine, `${one.kiB}`, `${one.scripts}`])
     const title = `Until rows in ${browser}, medians of ${rounds} rounds; at a ratio above 1, HarmonyDB is faster`
@@ -90,21 +105,24 @@ export async function reportStart(given: SuiteOptions, sizes: readonly number[])
 /** Navigates to the app for the first time. */
 async function onSite(
   browser: Browser,
-  { seconds }: SuiteOptions,
-  files: Gzipped,
+  options: SuiteOptions,
+  { setUp, engine, files }: App,
   use: (tab: Tab, site: Site) => Promise<void>,
 ): Promise<void> {
   const [other, site] = await Promise.all([startSite(new Map()), startSite(files, line.bitsPerSecond)])
+  let host: Host | undefined
   try {
+    if (setUp === 'member') host = await attachHost(options, engine, site.server)
     await (await browser.tab(other.url)).run(useStorageAndWorker)
     const tab = await browser.tab(site.url)
     await tab.ignoreWorkers()
-    await pause(seconds * (browser.engine === 'firefox' ? 6000 : 2000))
+    await pause(options.seconds * (browser.engine === 'firefox' ? 6000 : 2000))
     site.delayMs = line.delayMs
     await tab.goto('app.html')
     await use(tab, site)
   } finally {
     for (const one of [other, site]) one.stop()
+    await host?.close()
   }
 }
 

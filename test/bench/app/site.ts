@@ -3,7 +3,7 @@
  * headers that isolate a page. Each site has a port of its own, so its cache and storage are empty.
  */
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { extname } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -20,6 +20,7 @@ const pieceBytes = 8192
 export interface Site {
   /** Of an empty page. The files are beside it. */
   readonly url: string
+  readonly server: Server
   /** The bytes of each file that was asked for. */
   readonly sent: ReadonlyMap<string, number>
   /** The time before each response. */
@@ -64,6 +65,7 @@ export async function startSite(files: Gzipped, bitsPerSecond?: number): Promise
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const site: Site = {
+    server,
     sent,
     delayMs: 0,
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,

@@ -8,6 +8,11 @@ import type { SuiteOptions } from '../suite-options.ts'
 
 export const shownRows = 50
 
+/** A host's `member` has the service worker, too. Other engines than HarmonyDB are only `plain`. */
+export type SetUp = 'plain' | 'service-worker' | 'member'
+
+export const membership = { host: '/db', room: 'list', token: 'ann' }
+
 /** What the script of each page defines. */
 export interface StartPage {
   readonly shown: Promise<{ readonly rows: number; readonly ms: number }>
@@ -46,7 +51,7 @@ const sources: Readonly<Record<string, { readonly needs?: string; readonly main:
     harmonydb: {
       main: `import { collection, openDatabase } from 'harmonydb'
       const items = collection({ schema, key: 'id', indexes: { byName: ['name'] } })
-      const db = await openDatabase({ name: 'list', collections: { items }, offline: true })
+      const db = await openDatabase({ name: 'list', collections: { items }, offline: true, ...MORE_OPTIONS })
       window.fill = async from => void (await db.collections.items.insertMany(itemsFrom(from)))
       show((await db.collections.items.live({ orderBy: 'name', limit: ${shownRows} }).ready).length)`,
     },
@@ -85,13 +90,20 @@ const sources: Readonly<Record<string, { readonly needs?: string; readonly main:
 
 export const startEngineNames: readonly string[] = Object.keys(sources)
 
+/** The `dist` folder of one of HarmonyDB's engines. */
+export const distOf = (options: SuiteOptions, engine: string): string =>
+  join(engine === 'harmonydb' ? options.modulePath : options.otherModulePath!, '../..')
+
 /** @returns The files of the site, or why the engine cannot be measured. */
-export async function buildApp(options: SuiteOptions, engine: string, serviceWorker = false): Promise<Files | string> {
+export async function buildApp(options: SuiteOptions, engine: string, setUp: SetUp): Promise<Files | string> {
   const { needs, main, worker = '' } = sources[engine] ?? sources['harmonydb']!
-  const root = join(options.dir, `${engine}${serviceWorker ? '-offline' : ''}`)
+  const root = join(options.dir, `${engine}-${setUp}`)
   const install = (from: string, name: string) => cpSync(from, join(root, 'node_modules', name), { recursive: true })
   mkdirSync(root, { recursive: true })
-  const written = { 'package.json': '{}', 'app.html': page, 'main.js': common + main, 'worker.js': worker }
+  // The plugin reads the options in the call's text, so they are written out.
+  const script =
+    common + main.replace('...MORE_OPTIONS', setUp === 'member' ? `cluster: ${JSON.stringify(membership)}` : '')
+  const written = { 'package.json': '{}', 'app.html': page, 'main.js': script, 'worker.js': worker }
   for (const [name, text] of Object.entries(written)) writeFileSync(join(root, name), text)
   if (needs !== undefined) {
     const installed = join(options.root, 'test/bench/browser-peers/node_modules', needs)
@@ -100,11 +112,11 @@ export async function buildApp(options: SuiteOptions, engine: string, serviceWor
   }
   const plugins = []
   if (engine.startsWith('harmonydb')) {
-    const dist = join(engine === 'harmonydb' ? options.modulePath : options.otherModulePath!, '../..')
+    const dist = distOf(options, engine)
     install(join(options.root, 'package.json'), 'harmonydb/package.json')
     for (const part of ['node', 'browser']) install(join(dist, part), `harmonydb/dist/${part}`)
     const address = pathToFileURL(join(root, 'node_modules/harmonydb/dist/node/vite.js'))
-    plugins.push(((await import(address.href)) as typeof plugin).harmonydb({ serviceWorker }))
+    plugins.push(((await import(address.href)) as typeof plugin).harmonydb({ serviceWorker: setUp !== 'plain' }))
   }
   const { build } = await import('vite')
   const [resolve, input] = [{ alias: { zod: join(options.root, 'node_modules/zod') } }, join(root, 'app.html')]

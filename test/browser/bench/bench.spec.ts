@@ -102,10 +102,18 @@ test('app: visits, reloads and calls are measured from the page', async () => {
 
 test('start: an app that Vite has built is measured beside the floor', async () => {
   test.skip(process.platform === 'win32', 'the driver needs process groups')
-  const chosen = ['--browser', 'chromium', '--engines', 'harmonydb,floor', '--cases', 'reload,service-worker']
+  const chosen = [
+    '--browser',
+    'chromium',
+    '--engines',
+    'harmonydb,floor',
+    '--cases',
+    'reload,service-worker,member-reload',
+  ]
   const { status, out, err } = await bench('start', ...tiny, ...chosen)
   expect(status, err).toBe(0)
   expect(out).toMatch(/^\| reload +\| [\d.]+ ms +\| [\d.]+ ms/m)
+  expect(out).toMatch(/^\| member-reload +\| [\d.]+ ms/m)
   expect(out).toMatch(/^\| service-worker +\| harmonydb +\| \d+ /m)
 })
 
