@@ -42,8 +42,8 @@ export const editable = (document: Fields, { recent, edited }: Definition): Fiel
 /** Drafts ask which documents the page has read. */
 export function noteRead(stored: StoredBytes, fields: Fields, { recent, name, key, version }: Definition): void {
   if (!recent?.isStarted || schemaVersionOf(stored) > version) return
-  const source = stored instanceof EntryReader && stored.timestamp() > 0 ? 'commit' : 'screen'
-  recent.remember(name, fields[key], known => keptBytes(stored, known), source)
+  if (stored instanceof EntryReader && stored.timestamp() > 0) recent.rememberRead(name, fields[key], stored)
+  else recent.remember(name, fields[key], known => keptBytes(stored, known), 'screen')
 }
 
 const comparedBytesMax = 512
