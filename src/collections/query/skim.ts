@@ -17,6 +17,16 @@ const lossesMax = 32
 /** A prime, so that data with a period rarely mislead the samples. */
 const sampleEvery = 17
 
+/** The fields that were decoded from a page, by the offsets of their documents. */
+interface SkimmedPage {
+  readonly bytes: Uint8Array
+  readonly names: string
+  readonly fields: Map<number, Fields | undefined>
+}
+
+/** A guest's lists get the same pages (`known-reads.ts`), and often test the same fields. */
+const skimmedPages = new WeakMap<Uint8Array, SkimmedPage>()
+
 /** A later stage that can reject a document by the first column of the order. */
 export interface Excludes {
   excludes(fields: Fields): boolean
@@ -26,6 +36,7 @@ export class Skim {
   private readonly where: Condition | undefined
   private readonly top: Excludes | undefined
   private readonly names: FieldNames
+  private page: SkimmedPage | undefined
   private rows = 0
   private losses = 0
 
@@ -43,11 +54,22 @@ export class Skim {
   rulesOut(row: EntryReader, definition: Definition): boolean {
     const { where, top, losses } = this
     if ((losses > lossesMax / 2 && ++this.rows % sampleEvery > 0) || isOutdated(row, definition)) return false
-    const fields = someFields(row, this.names)
+    const fields = definition.isOfGuest ? this.sharedFields(row) : someFields(row, this.names)
     const isOut = fields !== undefined && (where?.test(fields) === false || top?.excludes(fields) === true)
     this.losses = isOut ? Math.max(0, losses - 1) : Math.min(lossesMax, losses + 2)
     // A guest has no other base for a draft on this document. A peer looks into its store.
     if (isOut && definition.isOfGuest) noteRead(row, fields, definition)
     return isOut
+  }
+
+  private sharedFields(row: EntryReader): Fields | undefined {
+    const { bytes, valueFrom } = row
+    if (this.page?.bytes !== bytes) {
+      const [known, names] = [skimmedPages.get(bytes), JSON.stringify(this.names.names)]
+      this.page = known?.names === names ? known : { bytes, names, fields: new Map() }
+      skimmedPages.set(bytes, this.page)
+    }
+    const { fields } = this.page
+    return fields.get(valueFrom) ?? fields.set(valueFrom, someFields(row, this.names)).get(valueFrom)
   }
 }

@@ -22,6 +22,13 @@ const packer = new EntryPacker()
 const noBytes = new Uint8Array()
 const noPage = { entries: { count: 0, bytes: noBytes }, done: true, snapshot: '' }
 
+/**
+ * The page of a collection that was packed last, by the revision of the known rows. Lists over one
+ * collection scan it in step, so one page is enough. Other rows are not shared, because the app may
+ * get views of their bytes.
+ */
+const lastPages = new WeakMap<object, Pick<CorePage, 'entries' | 'done'> & { readonly name: string }>()
+
 export const rangeOfKey = (key: Uint8Array): ByteRange => ({ from: key, to: keySuccessor(key) })
 const rangesOf = (lack: Lack): readonly ByteRange[] =>
   'keys' in lack ? lack.keys.map(rangeOfKey) : [coveredBy(lack, noPage)]
@@ -63,12 +70,19 @@ abstract class KnownReads implements Below {
     const { keysOnly, snapshot = '' } = request
     const key = this.onlyDocumentOf(request)
     const range = key === undefined ? coveredBy(request, noPage) : rangeOfKey(key)
+    const name = `${request.reverse} ${request.limit} ${keysOnly} ${nameOf({ ...request, ...range })}`
     for (;;) {
+      const last = lastPages.get(this.known.revision)
+      if (last?.name === name) return { entries: last.entries, done: last.done, snapshot }
       const page = this.known.page(range, request.reverse, request.limit)
       const { rows = [], done = false } = page ?? {}
       const end = keysOnly ? -1 : rows.findIndex(({ value }) => value === undefined)
       if (end > 0) return { entries: pack(rows.slice(0, end), false), done: false, snapshot }
-      if (end < 0 && (done || rows.length > 0)) return { entries: pack(rows, keysOnly), done, snapshot }
+      if (end < 0 && (done || rows.length > 0)) {
+        const entries = pack(rows, keysOnly)
+        if (range.from?.[0] === collectionsTag) lastPages.set(this.known.revision, { name, entries, done })
+        return { entries, done, snapshot }
+      }
       const isRest = page !== undefined || request.continuation !== undefined
       if (!(await this.onUnknown(key === undefined ? request : { keys: [key] }, above, isRest)))
         return { ...noPage, snapshot }
