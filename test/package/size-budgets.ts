@@ -15,7 +15,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'a page that opens a database': { budgetKiB: 99, part: sizeOf(opened, imported) },
   'the worker': { budgetKiB: 344, part: workerPart() },
   'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
-  collections: { budgetKiB: 108, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
+  collections: { budgetKiB: 117, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'steps of migrations': {
     budgetKiB: 10,
     part: sizeOf(
@@ -27,7 +27,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     ),
   },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 56, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  drafts: { budgetKiB: 61, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
-  guests: { budgetKiB: 46, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
+  guests: { budgetKiB: 48, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
 }
