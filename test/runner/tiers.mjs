@@ -138,7 +138,7 @@ export const gated = {
       collections/new-collections collections/operators
       drafts/drafts-over-releases drafts/full-room-drafts
       examples/guide-servers
-      guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory
+      guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory guests/large-commits
       hosts/deploy hosts/host-rebuild hosts/host-resources hosts/host-use-as hosts/hosted-fairness hosts/hosted-heap
       hosts/operating
       integrations/hot-reload integrations/level integrations/vite integrations/vite-early-loading
