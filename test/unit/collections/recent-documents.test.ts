@@ -1,4 +1,5 @@
 /** Documents in the pool give drafts the same bases as those with a buffer of their own. */
+// @vitest-environment-options { "isolated": "collections/recent-documents" }
 import { expect, test, vi } from 'vitest'
 import { copyBytes } from '../../../src/base/bytes.ts'
 import { keyText } from '../../../src/base/key-map.ts'
