@@ -109,7 +109,8 @@ export class Loader {
     // The catalog says which keys may share a request.
     const catalog = keys.get(systemRows.catalog.from)
     if (catalog !== undefined) await load([catalog])
-    if (catalog === undefined || known.layout !== undefined) await load(keys.values)
+    const isDropped = (key: Uint8Array) => former.layout?.documentsOf(key) && !known.layout?.documentsOf(key)
+    await load(keys.values.filter(key => !isDropped(key)))
   }
 
   private async askTogether(lacks: readonly Lack[]): Promise<Loaded> {
