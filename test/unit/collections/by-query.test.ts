@@ -132,15 +132,15 @@ it.each([true, false])('changes what find returns (atomic: %s)', async atomic =>
 })
 
 it('changes nothing if it is too large or one document fails, and batches shrink until they fit', async () => {
-  const { db, items } = await filled(20)
+  const { db, items } = await filled(50)
   const tags = upTo(700)
   await expect(items.updateMany({}, { tags })).rejects.toThrow('Nothing was changed. With { atomic: false }')
   await db.transaction(async tx => {
     const failing = tx.collections.items.updateMany({}, one => ({ ...one, tags: [one.id === 7 ? Number.NaN : 1] }))
     await expect(failing).rejects.toThrow('the document 7')
   })
-  expect(await items.count({ where: { tags: null } })).toBe(20)
-  expect(await items.updateMany({}, { tags }, batches)).toEqual({ count: 20 })
+  expect(await items.count({ where: { tags: null } })).toBe(50)
+  expect(await items.updateMany({}, { tags }, batches)).toEqual({ count: 50 })
 })
 
 it('checks each document again, and outlasts its snapshot', async () => {

@@ -74,7 +74,7 @@ it.each<[rule: string, how: string, scene: keyof typeof previewScenes, from: str
   ['FLD7', 'an old value is followed', 'a value without drafts', "newest.value === 'old'", 'false'],
   ['FLD8', 'a followed value is no origin', 'merged edits', 'value === parsed ?', 'true ?'],
   ['FLD8', "a partner's text continues the run", 'merged edits', 'state.origin !== newest.origin', 'false'],
-  ['FLD9', 'an early edit passes for the echo', 'merged edits', '=== origin.edit.parsed', '=== newest.echo'],
+  ['FLD9', 'an early edit passes for the echo', 'merged edits', 'origin.edit.parsed ?', 'newest.echo ?'],
   ['FLD9', 'blanks are dropped', 'merged edits', "phase.blanks === 'typed'", 'false'],
 ])('%s is broken if %s', async (rule, _how, scene, from, to) => {
   const mutation = { file: 'integrations/bindings/field-machine.ts', edits: [[from, to]] } as const
