@@ -58,10 +58,9 @@ testProgram('0.7', 'a large call that is too slow is refused once, so the app ca
 
 testProgram('0.7', "a guest's own large write is refused on a slow host, before it can time out", async setting => {
   const ruleMs = 500
-  let delayMs = ruleMs + 10
+  // Twelve documents take longer than `ruleMs`, also in an attempt that the host repeats.
   function allow(): boolean {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, delayMs)
-    delayMs = 0
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ruleMs / 10)
     return true
   }
   const db = await hosted(setting, { ...rulesWith({}, ruleMs), write: { notes: { collection: 'notes', allow } } })
