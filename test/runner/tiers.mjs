@@ -94,7 +94,7 @@ export const gated = {
       backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
       cells/cell cells/cell-* cells/room-changes
       cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lives
-      cluster/membership cluster/declared-servers
+      cluster/membership cluster/declared-servers cluster/operator demo/engine-scenes
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals
       drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
@@ -138,7 +138,7 @@ export const gated = {
       collections/new-collections collections/operators
       drafts/drafts-over-releases drafts/full-room-drafts
       examples/guide-servers
-      guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory guests/large-commits
+      guests/call-results guests/guest-attack guests/guest-limits guests/guest-memory guests/large-commits guests/guest-writes
       hosts/deploy hosts/host-rebuild hosts/host-resources hosts/host-use-as hosts/hosted-fairness hosts/hosted-heap
       hosts/operating
       integrations/hot-reload integrations/level integrations/vite integrations/vite-early-loading
@@ -174,7 +174,7 @@ export const gated = {
   },
   demo: { only: 'demo/demo-bank demo/demo-steps' },
   chromium: { only: 'api/blobs tabs/tabs' },
-  firefox: { only: 'examples/manual storage/storage tabs/tabs' },
+  firefox: { only: 'examples/manual tabs/tabs' },
   webkit: { only: 'examples/manual storage/storage tabs/tabs' },
   'apps-chromium': { only: 'booking' },
   'apps-firefox': { only: '' },
