@@ -77,15 +77,19 @@ export class OwnWrites {
   /** The keys of the largest write that was planned, even if it has not arrived here. */
   private plannedKeys = 0
 
-  /** Counts index entries towards `batchOpsMax`, for a job that splits its batches on TOO_LARGE. */
+  /** Counts index entries towards `batchOpsMax`, for code that writes less on TOO_LARGE. */
   keepSmall(): void {
     this.keysMax = batchOpsMax
   }
 
+  get isKeptSmall(): boolean {
+    return this.keysMax === batchOpsMax
+  }
+
   /** Refuses a write of so many keys before its plan is complete. @throws TOO_LARGE */
   plan(keys: number): void {
+    if (keys > this.keysMax) throw this.tooManyEntries()
     this.plannedKeys = Math.max(this.plannedKeys, keys)
-    if (keys > this.keysMax) throw tooManyEntries('a transaction writes', this.keysMax)
   }
 
   /** Whether it has or plans more than `batchOpsMax` keys, as only index entries allow. */
@@ -198,7 +202,11 @@ export class OwnWrites {
     const who = 'a transaction writes'
     if (bytes > batchBytesMax) throw tooMany(who, batchBytesMax, 'bytes of keys and values')
     if (keys - newEntries - (this.entries?.length ?? 0) > batchOpsMax) throw tooMany(who, batchOpsMax, 'keys')
-    if (keys > this.keysMax) throw tooManyEntries(who, this.keysMax)
+    if (keys > this.keysMax) throw this.tooManyEntries()
+  }
+
+  private tooManyEntries(): HarmonyError {
+    return tooManyEntries(`a ${this.isKeptSmall ? 'batch, or a slow function,' : 'transaction'} writes`, this.keysMax)
   }
 
   private keep(op: CoreOp, isChange: boolean): void {

@@ -19,7 +19,6 @@ import { hasPassed } from '../../core-ports/serial-gaps.ts'
 import { timerKeys } from '../../database/timers/receipts.ts'
 import type { Insert } from '../../database/transaction/defaults.ts'
 import { isOwnConflict } from '../../database/transaction/inner-writes.ts'
-import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { expectBuiltIn } from '../format/built-in.ts'
 import { Inheritance } from '../format/inheritance.ts'
@@ -74,6 +73,8 @@ export class PeerChannel implements DraftChannel {
   /** A batch ends with its refusal (D20), so nothing is left to do. */
   readonly recall = (): void => {}
   private readonly inheritances = new WeakMap<StoredDraft, Inheritance>()
+  /** These have timed out in a large write. The lower limit refuses them, or starts their fallback. */
+  private readonly tooSlow = new WeakSet<StoredDraft>()
   private readonly options: PeerOptions
   private readonly watermark: ExecutedWatermark
   /** The last attempt has failed, perhaps because this peer is far behind its leader. */
@@ -207,6 +208,7 @@ export class PeerChannel implements DraftChannel {
     const { life, mutators, outbox } = this.options
     const { tx } = attempt
     tx.hasReadVersions = false
+    if (this.tooSlow.has(draft)) for (const { writes } of tx.parts) writes.keepSmall()
     tx.defaults.reset()
     tx.defaults.timerKey = timerKeys(draft.id)
     const inheritance = this.inheritances.get(draft) ?? new Inheritance()
@@ -260,13 +262,13 @@ export class PeerChannel implements DraftChannel {
     if (isOwnConflict(cause)) return [{ reason: cause.message, cause }]
     if (reason !== undefined) return isLocal ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
     if (running === undefined || !isHarmonyError(cause, 'TIMEOUT')) throw cause
-    // Refuse a draft that would time out again, or all later drafts would wait for it.
-    const { mutator } = deliveries[0]!.draft
+    // A draft must not time out again and again, or all later drafts would wait for it.
+    const { draft } = deliveries[0]!
     if (phase === 'running' && attempt.tx.parts.some(({ writes }) => writes.isLarge)) {
-      const error = tooLargeCommit(`${mutator} writes too many keys to end in time`)
-      return [{ reason: error.message, cause: error }]
+      this.tooSlow.add(draft)
+      return this.execute(deliveries.slice(0, 1), isLocal)
     }
     if (!(await hangs(this.options.core.clock, running))) throw cause
-    return [{ reason: `${mutator} does not return; a mutator may await nothing but its transaction`, cause }]
+    return [{ reason: `${draft.mutator} does not return; a mutator may await nothing but its transaction`, cause }]
   }
 }

@@ -6,6 +6,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Transaction, Who } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
+import { sharedError } from '../../base/shared-error.ts'
 import type { AuthorFields } from '../../collections/drafted/author-fields.ts'
 import { unknownToHost } from '../../collections/revision/revision.ts'
 import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
@@ -13,7 +14,6 @@ import { filled } from '../../core-ports/encoding/blobs.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
 import { batchOpsMax } from '../../core-ports/limits.ts'
 import { calledBy } from '../../database/transaction/callers.ts'
-import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { decodeArgument } from '../../drafts/format/arguments.ts'
 import { codeOf, ownMessageOf, refusalOf, refusedBy } from '../../drafts/format/refusal.ts'
@@ -37,6 +37,12 @@ const slowTimesMax = 10
 /** The page does not pause between two attempts if it gets other drafts. A busy host recovers. */
 const slowMsMin = 60_000
 const slowCallsMax = 1_000
+
+/**
+ * The function has passed both `batchOpsMax` keys and `ruleMs`. It must run once more with the lower
+ * limit, because apps fall back to batches on TOO_LARGE, also inside the function.
+ */
+export const largeAndLate = sharedError(() => new HarmonyError('TIMEOUT', 'a large write has exceeded ruleMs'))
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
@@ -125,17 +131,16 @@ export class GuestCalls {
     }
     const { ruleMs } = this.host.limits
     const endMs = this.host.clock.now() + ruleMs
-    // A retry would block the host again, and apps fall back to batches on TOO_LARGE.
-    const tooLarge = () => tooLargeCommit(`${what} writes over ${batchOpsMax} keys, and exceeds ruleMs (${ruleMs})`)
     try {
       const result = await inTime(this.host.clock, ruleMs, what, run)
-      this.slow.delete(draft)
       // No timer fires while the function computes.
-      if (this.host.clock.now() > endMs && tx.parts.some(({ writes }) => writes.size > batchOpsMax)) throw tooLarge()
+      if (this.host.clock.now() > endMs && tx.parts.some(({ writes }) => writes.size > batchOpsMax))
+        throw largeAndLate()
+      this.slow.delete(draft)
       return result
     } catch (error) {
       if (hasEnded || isHarmonyError(error, 'CLOSED')) throw error
-      if (tx.parts.some(({ writes }) => writes.isLarge)) throw tooLarge()
+      if (tx.parts.some(({ writes }) => writes.isLarge)) throw largeAndLate()
       this.host.report(error)
       // After the rollback, the function's database calls fail. If it hangs on something else, or
       // is always slow, all drafts behind this one would wait too.

@@ -54,7 +54,7 @@ import { changedBytes } from './changed-bytes.ts'
 import { CommitGroup } from './commit-group.ts'
 import { whileDecoded } from './decoded-load.ts'
 import type { FairSemaphore } from './fair/semaphore.ts'
-import { assertKnownToHost, type GuestCalls } from './guest-calls.ts'
+import { assertKnownToHost, type GuestCalls, largeAndLate } from './guest-calls.ts'
 import type { Lane } from './guest-queue.ts'
 import type { RulesInForce } from './guest-rows.ts'
 import type { WriteOrder } from './quotas.ts'
@@ -111,6 +111,8 @@ interface Attempt {
   readonly backlog: Backlog | undefined
   readonly writes: [PendingWrite, ...PendingWrite[]]
   readonly writesMax: number
+  /** `small`: index entries count towards the limit of writes. */
+  readonly size: 'any' | 'small'
   readonly contest: Contest
 }
 
@@ -240,6 +242,7 @@ export class GuestWrites {
     first: PendingWrite,
     backlog: Backlog | undefined,
     contest: Contest,
+    size: Attempt['size'] = 'any',
   ): Promise<readonly WriteAnswer[]> {
     const { clock, writing, queue, mayShareCommits } = this.host
     const { request } = first
@@ -247,12 +250,14 @@ export class GuestWrites {
     // The delay pays only if other connections of this room write, too.
     if (writing.count > this.order.pending && backlog?.at(1) === undefined) await queue.together()
     const leavesTrace = this.writer.account === undefined || idempotencyKeyIn(request) !== undefined
-    let writesMax: number = this.aloneLeft > 0 || mayShareCommits?.() === false ? 1 : groupLimits.writes
+    const isAlone = size === 'small' || this.aloneLeft > 0 || mayShareCommits?.() === false
+    let writesMax: number = isAlone ? 1 : groupLimits.writes
     this.aloneLeft = Math.max(0, this.aloneLeft - 1)
     for (let retries = 0; ; retries++) {
-      const attempt: Attempt = { backlog, writes: [first], writesMax, contest }
+      const attempt: Attempt = { backlog, writes: [first], writesMax, size, contest }
       try {
-        await this.time.available()
+        // The large run may have used up the guest's time. If refused here, it would be repeated.
+        if (size === 'any' || retries > 0) await this.time.available()
         const due = contest.turn?.due
         if (due !== undefined && !(await endsWithin(clock, Math.max(0, endMs - answerMs - clock.now()), due)))
           throw behindOthers()
@@ -264,6 +269,7 @@ export class GuestWrites {
         // Any write of a group may have caused the error. A smaller group also conflicts less.
         writesMax = Math.ceil(attempt.writes.length / 4)
         if (attempt.writes.length > 1) continue
+        if (error === largeAndLate() && size === 'any') return this.withRetries(first, backlog, contest, 'small')
         const refusal = this.refusalOf(error, request)
         if (refusal !== undefined) throw refusal
         // After an unknown outcome, the next attempt finds out.
@@ -317,6 +323,7 @@ export class GuestWrites {
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
+    if (attempt.size === 'small') tx.writes.keepSmall()
     const ran = await this.run(tx, first, ledger, attempt)
     const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)

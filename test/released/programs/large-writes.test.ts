@@ -43,17 +43,45 @@ testProgram('0.7', 'atomic: false keeps its batches small, also on a host', asyn
   }
 })
 
-testProgram('0.7', 'a large call that is too slow is refused once, so the app can fall back', async setting => {
-  let runs = 0
+testProgram('0.7', 'a large call that is too slow is refused, so the app can fall back', async setting => {
+  let largeRuns = 0
   const slow = async (tx: NotebookTransaction) => {
-    runs++
     await deleteBook(tx)
+    largeRuns++
     await new Promise(() => {})
   }
   const db = await hosted(setting, rulesWith({ slow }, 1000))
   await expect(db.call['slow']!()).rejects.toMatchObject({ code: 'REFUSED', retryable: false, cause: tooLarge })
   expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
-  expect([runs, setting.site.errors]).toEqual([1, []])
+  expect(largeRuns).toBeLessThanOrEqual(1)
+  expect(setting.site.errors).toEqual([])
+})
+
+testProgram('0.7', 'a large call that is too slow falls back in its own catch', async setting => {
+  async function archive(tx: NotebookTransaction): Promise<string> {
+    try {
+      await deleteBook(tx)
+      return await new Promise(() => {})
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'TOO_LARGE') throw error
+      await tx.collections.books.put({ id: 'to purge' })
+      return 'marked'
+    }
+  }
+  const db = await hosted(setting, rulesWith({ archive }, 3000))
+  expect(await db.call['archive']!()).toBe('marked')
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
+  expect(setting.site.errors).toEqual([])
+})
+
+testProgram('0.7', 'a large call is refused even if it has used up the time of its guest', async setting => {
+  async function busy(tx: NotebookTransaction): Promise<void> {
+    await deleteBook(tx)
+    await new Promise(() => {})
+  }
+  const limits = { ruleMs: 3000, busyMsPerSecond: 1, busyMsBurst: 20 }
+  const db = await hosted(setting, { ...rulesWith({ busy }), guests: { limits } })
+  await expect(db.call['busy']!()).rejects.toMatchObject({ code: 'REFUSED', cause: tooLarge })
 })
 
 testProgram('0.7', "a guest's own large write is refused on a slow host, before it can time out", async setting => {
