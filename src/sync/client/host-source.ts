@@ -63,7 +63,7 @@ export class HostSource implements Source {
   private readonly limiter: ReadLimiter
   /** The snapshots of live results, by name. */
   private readonly snapshots = new Map<string | undefined, SnapshotReads>()
-  /** The versions of all snapshots that are held, by name. */
+  /** The versions of the snapshots whose owners can start again in a new one, by name. */
   private readonly versions = new Map<string | undefined, number>()
   /** The last snapshot, if it expired before its reads were done. */
   private unfinished: SnapshotReads | undefined
@@ -257,7 +257,7 @@ export class HostSource implements Source {
     const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
     this.see(version)
     const name = nameOf(state, this.link)
-    this.versions.set(name, version)
+    if (options.isWhole !== true) this.versions.set(name, version)
     return { name, version: versionOf(version as never) }
   }
 

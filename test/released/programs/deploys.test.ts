@@ -83,3 +83,16 @@ testProgram('0.7', 'offline, a mutator is kept and shown behind a write that wai
   await db.mutate.join(undefined).kept
   await until('the mutator is shown', () => team.current === 'red')
 })
+
+testProgram('0.7', 'a forbidden query in a snapshot stays forbidden when a migration ends', async setting => {
+  const app = await deployed(setting)
+  const finish = await app.deploySlowly()
+  const db = await app.page(2)
+  const snapshot = await db.snapshot()
+  finish()
+  const codeIn = ({ collections }: App | typeof snapshot) =>
+    collections.notes.find({ where: { user: 'bob' } }).catch(({ code }) => code)
+  await until('the query is forbidden', async () => (await codeIn(db)) === 'FORBIDDEN')
+  expect(await codeIn(snapshot)).toBe('FORBIDDEN')
+  await snapshot.close()
+})
