@@ -109,9 +109,10 @@ export class Folds {
   }
 
   private mayInherit({ id, keystroke, texts }: Call): boolean {
-    const { state, screen } = this.driver
-    const { told, run } = keystroke!
-    if (isCutOff(state)) return told !== undefined
+    const { state, screen, sender } = this.driver
+    const { told, run, wasCutOff } = keystroke!
+    // A guest without a loaded state gets no preview before its host is back.
+    if (isCutOff(state)) return told !== undefined || (wasCutOff && sender.isGuest() && screen?.shown === undefined)
     // A guest whose every key loads rows, as for a unique index, tells its field only in a pause.
     const isPreviewed = told !== undefined || Boolean(screen?.shown?.executions.outcomeOf(id)?.ops.length)
     return isPreviewed && run.pace === 'behind' && texts.length > 0

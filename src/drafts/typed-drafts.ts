@@ -51,6 +51,7 @@ export class TypedDrafts {
     this.calls.add(call)
     const onKept = (): void => {
       call.keystroke!.wasCutOff = isCutOff(this.driver.state)
+      if (call.keystroke!.wasCutOff) this.folds.review()
       this.watchPace(call)
       void this.tellOnceShown([call])
     }

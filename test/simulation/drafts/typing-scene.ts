@@ -64,7 +64,7 @@ async function sceneOf(allows: (text: string) => boolean) {
   }
   let holder: { outbox: Outbox; onInterrupt: ((serial: number) => void) | undefined } | undefined
 
-  async function open() {
+  async function open({ showsNote = true } = {}) {
     const core = await openGuestCore(world.address, new Uint8Array(32), { clock, random, openSocket })
     const layers = { collections: collectionLayer(collections, () => {}, false), live: createLivePage }
     const db = createDatabase(core, undefined, layers) as unknown as App
@@ -80,9 +80,9 @@ async function sceneOf(allows: (text: string) => boolean) {
     await openDrafts(db as never, { core, outbox, mutators: {}, random, elsewhere: draftsOf(core, note) })
     /** Each text that live results have had. */
     const shown: (string | undefined)[] = []
-    const live = db.collections.notes.liveOne(1)
-    live.subscribe(found => shown.push(found?.text))
-    await live.ready
+    const live = showsNote ? db.collections.notes.liveOne(1) : undefined
+    live?.subscribe(found => shown.push(found?.text))
+    await (live?.ready ?? db.collections.notes.get(1))
     const run = {}
     const previews: (FieldPreview & { text: string; shown: string | undefined })[] = []
     let nextFrom = () => ''
@@ -100,7 +100,7 @@ async function sceneOf(allows: (text: string) => boolean) {
           const from = nextFrom()
           const change = { text: merge ? editText(from, text) : text }
           const last = db.draft.notes.update(1, change) as Draft & FieldDraft
-          last.joinField(run, preview => previews.push({ ...preview, text, shown: live.current?.text }))
+          last.joinField(run, preview => previews.push({ ...preview, text, shown: live?.current?.text }))
           nextFrom = () => last.nextFromOf(from, text) ?? ''
           drafts.push(last)
           await sleep(keyMs)

@@ -43,6 +43,17 @@ describe.each([{ merge: false }, { merge: true }])('a field with merge: $merge',
       expect([...tab.shown, ...other.shown].filter(text => !'Rye bun'.startsWith(text ?? ''))).toEqual([])
     }))
 
+  test('D44 leaves one draft on a page that was cut off before its first live result', () =>
+    play(async ({ open, sleep, stored, disconnect, reconnect }) => {
+      const tab = await open({ showsNote: false })
+      await disconnect()
+      await tab.type(prefixesOf('Rye bun'), { merge })
+      await sleep()
+      expect(tab.pending()).toHaveLength(1)
+      await reconnect()
+      expect([await stored(), tab.pending()]).toEqual(['Rye bun', []])
+    }))
+
   test('D8 is folded and withdrawn without a look at the drafts of other documents', () =>
     play(async ({ open, sleep, disconnect }) => {
       const tab = await open()
