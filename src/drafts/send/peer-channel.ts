@@ -73,7 +73,7 @@ export class PeerChannel implements DraftChannel {
   /** A batch ends with its refusal (D20), so nothing is left to do. */
   readonly recall = (): void => {}
   private readonly inheritances = new WeakMap<StoredDraft, Inheritance>()
-  /** These have timed out in a large write. The lower limit refuses them, or starts their fallback. */
+  /** They have timed out in a large write, so they get TOO_LARGE at the lower limit. */
   private readonly tooSlow = new WeakSet<StoredDraft>()
   private readonly options: PeerOptions
   private readonly watermark: ExecutedWatermark
