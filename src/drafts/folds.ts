@@ -5,6 +5,7 @@
  * D44  Only a field that is behind is folded: the device is cut off, or a guest's window holds its
  *      drafts with `editText`. The heir overwrites the others, and no pending draft lies between
  *      them. Creators stay. An heir whose preview fails replaces only drafts that fail, too.
+ *      One that can get no preview replaces all.
  *      Plain values that were typed while connected stay: a rule may refuse only a later one.
  *
  *   state     meaning                                         next

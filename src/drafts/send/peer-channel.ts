@@ -208,7 +208,7 @@ export class PeerChannel implements DraftChannel {
     const { life, mutators, outbox } = this.options
     const { tx } = attempt
     tx.hasReadVersions = false
-    if (this.tooSlow.has(draft)) for (const { writes } of tx.parts) writes.keepSmall()
+    if (this.tooSlow.has(draft)) tx.writes.keepSmall()
     tx.defaults.reset()
     tx.defaults.timerKey = timerKeys(draft.id)
     const inheritance = this.inheritances.get(draft) ?? new Inheritance()

@@ -6,7 +6,6 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { Transaction, Who } from '../../api/types.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
-import { sharedError } from '../../base/shared-error.ts'
 import type { AuthorFields } from '../../collections/drafted/author-fields.ts'
 import { unknownToHost } from '../../collections/revision/revision.ts'
 import { invalidDocument, issueOf, listed } from '../../collections/schema/validation.ts'
@@ -37,12 +36,6 @@ const slowTimesMax = 10
 /** The page does not pause between two attempts if it gets other drafts. A busy host recovers. */
 const slowMsMin = 60_000
 const slowCallsMax = 1_000
-
-/**
- * The function has passed both `batchOpsMax` keys and `ruleMs`. It must run once more with the lower
- * limit, because apps fall back to batches on TOO_LARGE, also inside the function.
- */
-export const largeAndLate = sharedError(() => new HarmonyError('TIMEOUT', 'a large write has exceeded ruleMs'))
 
 export class GuestCalls {
   private readonly calls: ReadonlyMap<string, Call>
@@ -131,6 +124,9 @@ export class GuestCalls {
     }
     const { ruleMs } = this.host.limits
     const endMs = this.host.clock.now() + ruleMs
+    // `GuestWrites` then repeats the call with the lower limit.
+    const largeAndLate = () =>
+      new HarmonyError('TIMEOUT', `${what} writes over ${batchOpsMax} keys, and exceeds ruleMs`)
     try {
       const result = await inTime(this.host.clock, ruleMs, what, run)
       // No timer fires while the function computes.

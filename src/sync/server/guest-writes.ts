@@ -54,7 +54,7 @@ import { changedBytes } from './changed-bytes.ts'
 import { CommitGroup } from './commit-group.ts'
 import { whileDecoded } from './decoded-load.ts'
 import type { FairSemaphore } from './fair/semaphore.ts'
-import { assertKnownToHost, type GuestCalls, largeAndLate } from './guest-calls.ts'
+import { assertKnownToHost, type GuestCalls } from './guest-calls.ts'
 import type { Lane } from './guest-queue.ts'
 import type { RulesInForce } from './guest-rows.ts'
 import type { WriteOrder } from './quotas.ts'
@@ -113,6 +113,8 @@ interface Attempt {
   readonly writesMax: number
   /** `small`: index entries count towards the limit of writes. */
   readonly size: 'any' | 'small'
+  /** Undefined until it has begun. */
+  tx?: CoreTransaction
   readonly contest: Contest
 }
 
@@ -242,22 +244,21 @@ export class GuestWrites {
     first: PendingWrite,
     backlog: Backlog | undefined,
     contest: Contest,
-    size: Attempt['size'] = 'any',
   ): Promise<readonly WriteAnswer[]> {
     const { clock, writing, queue, mayShareCommits } = this.host
     const { request } = first
-    const endMs = clock.now() + writeMs
+    let endMs = clock.now() + writeMs
+    let size: Attempt['size'] = 'any'
     // The delay pays only if other connections of this room write, too.
     if (writing.count > this.order.pending && backlog?.at(1) === undefined) await queue.together()
     const leavesTrace = this.writer.account === undefined || idempotencyKeyIn(request) !== undefined
-    const isAlone = size === 'small' || this.aloneLeft > 0 || mayShareCommits?.() === false
-    let writesMax: number = isAlone ? 1 : groupLimits.writes
+    let writesMax: number = this.aloneLeft > 0 || mayShareCommits?.() === false ? 1 : groupLimits.writes
     this.aloneLeft = Math.max(0, this.aloneLeft - 1)
     for (let retries = 0; ; retries++) {
       const attempt: Attempt = { backlog, writes: [first], writesMax, size, contest }
       try {
-        // The large run may have used up the guest's time. If refused here, it would be repeated.
-        if (size === 'any' || retries > 0) await this.time.available()
+        // A large attempt may have used up the guest's time. Refused here, it would be repeated.
+        if (size === 'any') await this.time.available()
         const due = contest.turn?.due
         if (due !== undefined && !(await endsWithin(clock, Math.max(0, endMs - answerMs - clock.now()), due)))
           throw behindOthers()
@@ -269,7 +270,11 @@ export class GuestWrites {
         // Any write of a group may have caused the error. A smaller group also conflicts less.
         writesMax = Math.ceil(attempt.writes.length / 4)
         if (attempt.writes.length > 1) continue
-        if (error === largeAndLate() && size === 'any') return this.withRetries(first, backlog, contest, 'small')
+        if (isLargeAndLate(attempt, error)) {
+          size = 'small'
+          endMs = clock.now() + writeMs
+          continue
+        }
         const refusal = this.refusalOf(error, request)
         if (refusal !== undefined) throw refusal
         // After an unknown outcome, the next attempt finds out.
@@ -319,11 +324,12 @@ export class GuestWrites {
   private async commit(tx: CoreTransaction, attempt: Attempt): Promise<readonly WriteAnswer[]> {
     const [first] = attempt.writes
     const { request } = first
+    attempt.tx = tx
+    if (attempt.size === 'small') tx.writes.keepSmall()
     const endMs = this.host.clock.now() + groupLimits.ms
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
-    if (attempt.size === 'small') tx.writes.keepSmall()
     const ran = await this.run(tx, first, ledger, attempt)
     const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
@@ -569,6 +575,10 @@ export class GuestWrites {
 const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boolean =>
   write !== 'insert' ||
   Object.values(rules.write ?? {}).some(rule => rule.collection === collection && rule.readableReferences)
+
+/** It would be late again. Apps fall back to batches on TOO_LARGE, also inside a function. */
+const isLargeAndLate = ({ tx }: Attempt, error: unknown): boolean =>
+  isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted && tx?.parts.some(({ writes }) => writes.isLarge) === true
 
 function endTurn(contest: Contest): void {
   contest.turn?.end()

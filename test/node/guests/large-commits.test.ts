@@ -83,17 +83,25 @@ test("a guest's write that leaves no room for the host's own rows is refused", a
   expect(site.errors).toEqual([])
 })
 
-test('a large draft that computes for longer than ruleMs is refused without a retry', async () => {
-  let runs = 0
+test('a large draft that computes for longer than ruleMs is refused after one large run', async () => {
+  let largeRuns = 0
   const busy = async (tx: NotebookTransaction) => {
-    runs++
     await deleteBook(tx)
+    largeRuns++
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 210)
   }
   const db = await open('guest', rulesWith({ deleteBook: busy }, 200))
   await fill(db, keys)
   await expect(mutate(db)).rejects.toMatchObject({ cause: tooLarge })
-  expect([runs, await found(db)]).toEqual([1, 21])
+  expect([largeRuns, await found(db)]).toEqual([1, 21])
+})
+
+test('a large draft that outlasts its transaction is refused, although ruleMs allows more', async () => {
+  const slow = (tx: NotebookTransaction) => deleteBook(tx).then(() => new Promise(() => {}))
+  const db = await open('guest', rulesWith({ deleteBook: slow }))
+  await fill(db, keys)
+  await expect(mutate(db)).rejects.toMatchObject({ cause: tooLarge })
+  expect(await found(db)).toBe(21)
 })
 
 test('a host of 0.7 refuses them, and takes batches', async () => {
