@@ -11,7 +11,7 @@ import { Dice } from '../../simulation/laws/draw/dice.ts'
 import { inputFor } from '../../simulation/laws/draw/values.ts'
 import { type Call, idAt } from '../../simulation/laws/model/collection.ts'
 import type { Field } from '../../simulation/laws/model/schema.ts'
-import type { Fields } from '../../simulation/laws/model/values.ts'
+import { type Fields, generated } from '../../simulation/laws/model/values.ts'
 import { write } from '../../simulation/laws/paths.ts'
 import { preload, Site } from '../../simulation/laws/site.ts'
 import { type Build, releasedBuild, thisBuild } from '../../simulation/releases/mixed-builds.ts'
@@ -61,6 +61,22 @@ async function play(site: Site, drawn: Case, dice: Dice) {
   return { shown, drafts: await draftsIn(page) }
 }
 
+/**
+ * Numbers the generated texts by their first use. Reading a schema of zod draws defaults that are
+ * thrown away, and the builds do not read it equally often.
+ */
+function comparable({ shown, drafts }: Awaited<ReturnType<typeof play>>): unknown {
+  const numbers = new Map<string, number>()
+  const numbered = (text: string): string => {
+    if (!numbers.has(text)) numbers.set(text, numbers.size)
+    return `(generated ${numbers.get(text)})`
+  }
+  const inText = new RegExp(`${generated.prefix}\\d{7}`, 'g')
+  const inHex = new RegExp(`${Buffer.from(generated.prefix).toString('hex')}(?:3\\d){7}`, 'g')
+  const text = JSON.stringify({ shown, drafts: withNumberedIds(drafts) })
+  return JSON.parse(text.replace(inText, numbered).replace(inHex, hex => numbered(`${Buffer.from(hex, 'hex')}`)))
+}
+
 test('2,000 generated writes have the bytes and the args of 0.7', async () => {
   const released = await releasedBuild('0.7', preload)
   await preload(thisBuild)
@@ -73,8 +89,7 @@ test('2,000 generated writes have the bytes and the args of 0.7', async () => {
       return site.run(play(site, drawn, new Dice(seed)))
     }
     const [theirs, ours] = [await playOn(released), await playOn(thisBuild)]
-    expect(ours.shown, `FIRST_SEED=${seed}`).toEqual(theirs.shown)
-    expect(withNumberedIds(ours.drafts), `FIRST_SEED=${seed}`).toEqual(withNumberedIds(theirs.drafts))
+    expect(comparable(ours), `FIRST_SEED=${seed}`).toEqual(comparable(theirs))
     const written = ours.drafts.filter(isBuiltIn)
     const accepted = ours.shown.flatMap(({ method, args }) => (args === undefined ? [] : method))
     expect(ours.drafts).toHaveLength(accepted.length)
