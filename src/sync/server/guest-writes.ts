@@ -113,8 +113,8 @@ interface Attempt {
   readonly writesMax: number
   /** `small`: index entries count towards the limit of writes. */
   readonly size: 'any' | 'small'
-  /** Undefined until it has begun. */
-  tx?: CoreTransaction
+  /** The transaction, until the first write has run to its end. */
+  running?: CoreTransaction | undefined
   readonly contest: Contest
 }
 
@@ -324,13 +324,14 @@ export class GuestWrites {
   private async commit(tx: CoreTransaction, attempt: Attempt): Promise<readonly WriteAnswer[]> {
     const [first] = attempt.writes
     const { request } = first
-    attempt.tx = tx
-    if (attempt.size === 'small') tx.writes.keepSmall()
     const endMs = this.host.clock.now() + groupLimits.ms
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
+    if (attempt.size === 'small') tx.writes.keepSmall()
+    attempt.running = tx
     const ran = await this.run(tx, first, ledger, attempt)
+    attempt.running = undefined
     const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
     await this.host.turns.together()
@@ -577,8 +578,8 @@ const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boo
   Object.values(rules.write ?? {}).some(rule => rule.collection === collection && rule.readableReferences)
 
 /** It would be late again. Apps fall back to batches on TOO_LARGE, also inside a function. */
-const isLargeAndLate = ({ tx }: Attempt, error: unknown): boolean =>
-  isHarmonyError(error, 'TIMEOUT') && !error.maybeCommitted && tx?.parts.some(({ writes }) => writes.isLarge) === true
+const isLargeAndLate = ({ running }: Attempt, error: unknown): boolean =>
+  isHarmonyError(error, 'TIMEOUT') && running?.parts.some(({ writes }) => writes.isLarge) === true
 
 function endTurn(contest: Contest): void {
   contest.turn?.end()

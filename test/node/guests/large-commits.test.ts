@@ -104,6 +104,27 @@ test('a large draft that outlasts its transaction is refused, although ruleMs al
   expect(await found(db)).toBe(21)
 })
 
+test("a large draft waits for its room's rate limit, and commits", async () => {
+  let resume: (() => void) | undefined
+  async function paused(tx: NotebookTransaction): Promise<void> {
+    await deleteBook(tx)
+    if (resume === undefined) await new Promise<void>(resolve => (resume = resolve))
+  }
+  const listener = await site.listen()
+  const host = await site.host(current, 'host', { rules: rulesWith({ deleteBook: paused }) }, listener)
+  await host.rooms.create('home')
+  const db = await site.user<Notebooks>(current, 'guest', listener, app)
+  await fill(db, keys)
+  await host.rooms.update('home', { limits: { writesPerSecond: 1 } })
+  const committed = mutate(db)
+  await expect.poll(() => resume).toBeDefined()
+  const put = () => host.use('home', room => room.put('other', 1)).catch(({ code }) => code)
+  await expect.poll(put).toBe('TIMEOUT')
+  resume!()
+  await committed
+  expect(await found(db)).toBe(0)
+})
+
 test('a host of 0.7 refuses them, and takes batches', async () => {
   const db = await open('member', rulesWith(), await load('0.7'))
   await fill(db, keys)
