@@ -22,7 +22,9 @@ if (engine === 'witness') {
 } else {
   const { createHost }: typeof hosting = await import(new URL('host.js', build).href)
   const authenticate = async (sub: string) => ({ sub, expiresMs: Date.now() + 86_400_000 })
-  const rules = defineRules({ version: 1, authenticate, access: () => 'member' })
+  // The cases of the disk write without a pause, and measure sizes, not rates.
+  const members = { limits: { writesBurst: 10_000 } }
+  const rules = defineRules({ version: 1, authenticate, access: () => 'member', members })
   const host = await createHost({ dir, key: generateSecret(), rules })
   const server = createServer()
   host.attach(server, { path: '/db' })
