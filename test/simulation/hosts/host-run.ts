@@ -200,6 +200,8 @@ export async function runHost(seed: number, kills = 6): Promise<HostRun> {
     if (known.certain === undefined && !rooms.some(room => room.name === name)) continue
     const room = await cluster.run(host.use(name, db => check(db, name, known.certain, deleted)))
     for (const [bell, of] of bells) if (of === room && !rungAlone.has(bell)) violations.push(`${bell} has not rung`)
+    // Rooms that ring late stay awake, and a refusal of the next one would hide the violation.
+    if (violations.length > 0) break
   }
 
   // HOST3: the disk loses a room while the host is down.
