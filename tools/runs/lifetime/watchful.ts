@@ -43,7 +43,8 @@ async function backUp(context: Context, device: Device, page: Page, random: Seed
       context.history.backups.push({
         ...backup,
         isOfRoom: consistency === 'linearizable',
-        isInRoom: wasInRoom && isInRoom(),
+        // A page that has closed meanwhile has no status.
+        isInRoom: wasInRoom && (page.db === undefined || isInRoom()),
       })
     },
     error => page.db === undefined || device.isEndedByLeave(error) || context.failure('export', call)(error),
