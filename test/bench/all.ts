@@ -19,31 +19,31 @@ interface Run {
 const embedded = 'harmonydb,harmonydb-pessimistic,lmdb,better-sqlite3'
 
 const runs: Readonly<Record<string, Run>> = {
-  'app-chromium': { suite: 'app', flags: { browser: 'chromium' }, minutes: 10 },
+  'app-chromium': { suite: 'app', flags: { browser: 'chromium', rounds: '3', seconds: '1' }, minutes: 6 },
   documents: { suite: 'documents', flags: {}, minutes: 2 },
-  start: { suite: 'start', flags: {}, minutes: 8 },
-  storage: { suite: 'storage', flags: { rounds: '5' }, minutes: 8 },
-  scale: { suite: 'storage', flags: { scale: true }, minutes: 10 },
-  'app-firefox': { suite: 'app', flags: { browser: 'firefox' }, minutes: 16 },
+  start: { suite: 'start', flags: { rounds: '3' }, minutes: 8 },
+  storage: { suite: 'storage', flags: {}, minutes: 6 },
+  scale: { suite: 'storage', flags: { scale: true }, minutes: 14 },
+  'app-firefox': { suite: 'app', flags: { browser: 'firefox', rounds: '3', seconds: '1' }, minutes: 9 },
   transactions: {
     suite: 'transactions',
     flags: { rounds: '3', seconds: '1', engines: embedded, cases: transactionCaseNames.join(',') },
-    minutes: 5,
+    minutes: 2,
   },
-  queries: { suite: 'queries', flags: {}, minutes: 2 },
-  'storage-browser': { suite: 'storage-browser', flags: {}, minutes: 5 },
+  queries: { suite: 'queries', flags: {}, minutes: 1 },
+  'storage-browser': { suite: 'storage-browser', flags: {}, minutes: 8 },
   replication: { suite: 'replication', flags: {}, minutes: 7 },
   'transactions-three': {
     suite: 'transactions',
     flags: { rounds: '1', seconds: '1', cases: threeCaseNames.join(',') },
     minutes: 2,
   },
-  threads: { suite: 'threads', flags: {}, minutes: 1 },
+  threads: { suite: 'threads', flags: {}, minutes: 2 },
   guests: { suite: 'guests', flags: {}, minutes: 2 },
-  sync: { suite: 'sync', flags: {}, minutes: 9 },
+  sync: { suite: 'sync', flags: { rounds: '1' }, minutes: 6 },
   traffic: { suite: 'traffic', flags: {}, minutes: 2 },
-  host: { suite: 'host', flags: { rounds: '1', records: '1000' }, minutes: 5 },
-  endurance: { suite: 'endurance', flags: { cases: 'return,dead-follower' }, minutes: 3 },
+  host: { suite: 'host', flags: { rounds: '1', records: '1000' }, minutes: 8 },
+  endurance: { suite: 'endurance', flags: { cases: 'return,dead-follower' }, minutes: 2 },
 }
 export const runNames: readonly string[] = Object.keys(runs)
 

@@ -259,7 +259,7 @@ All but threads and guests measure the build in dist/ through its public interfa
   --all             measure with 100000 and with 1000000 records
   --scale           storage only: what each operation costs with 100000, 1000000 and 5000000 records,
                     of 100 bytes and (a twentieth as many) of 10 KiB, and how the costs grow.
-                    Takes ten minutes and 5 GiB of memory; choose smaller sizes with --records
+                    Takes 14 minutes and 5 GiB of memory; choose smaller sizes with --records
   --case NAME       run only this case; repeatable, or --cases NAME,NAME
   --engine NAME     run only this engine; repeatable, or --engines NAME,NAME
   --rounds N        number of rounds, over which medians are taken (default: 3;
