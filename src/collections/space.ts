@@ -5,6 +5,7 @@ import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { isLevelRefusal } from '../base/levels.ts'
 import { LostConflicts } from '../core-ports/conflicts.ts'
 import { keysOf, newestIn } from '../core-ports/entries.ts'
+import { batchOpsMax } from '../core-ports/limits.ts'
 import { readOptions, timeoutMsDefault, transferMs } from '../core-ports/options.ts'
 import { pause } from '../core-ports/pause.ts'
 import type { Backend, HostCalls, Intended } from '../core-ports/ports.ts'
@@ -12,6 +13,7 @@ import { timeoutClock } from '../core-ports/timeout-clock.ts'
 import type { DirectWrite, DirectWritePlace, SpaceAccess } from '../database/collection-layer.ts'
 import { untilShown, writeVisibly } from '../database/live-query-registry.ts'
 import { type InnerCall, innerCall } from '../database/transaction/inner-writes.ts'
+import { overLowerLimit } from '../database/transaction/own-writes.ts'
 import type { RangeCheck } from '../raft-group/state-machine/command.ts'
 import { hasFound } from '../raft-group/versioned.ts'
 import { intendedEdit, queryIntentOf } from './drafted/intended.ts'
@@ -277,6 +279,9 @@ export class CollectionSpace {
       isGuest: this.isGuest,
       reserved: this.reserved,
       totals: this.totals,
+      onPlanned(keys) {
+        if (keys > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs)) throw overLowerLimit()
+      },
       assertWaiting(total) {
         if (timeoutClock(core.clock).now() < untilMs) return
         const message = `this write moves the total "${total}" towards its bound, and timed out while that total was being built, or its documents migrated; it was not sent. Try again`

@@ -50,12 +50,16 @@ export function retryableConflict(error: unknown): unknown {
   return new HarmonyError('CONFLICT', `another write came first: ${error.message}`, { retryable: true, cause: error })
 }
 
+export const retriesDefault = 30
+
 /** The conflicts of one call that tries again and again. Its last error has to name them. */
 export class LostConflicts {
   private count = 0
   private lastMs = Number.NEGATIVE_INFINITY
   /** The duration of the fastest attempt. */
   private attemptMs = Number.POSITIVE_INFINITY
+  /** The last result of `add`. */
+  private neededMs = Number.NEGATIVE_INFINITY
 
   /**
    * Returns the time that the caller needs for another attempt. One that its time limit cuts short
@@ -64,9 +68,17 @@ export class LostConflicts {
   add(nowMs: number): number {
     this.attemptMs = Math.min(this.attemptMs, nowMs - this.lastMs)
     this.lastMs = nowMs
-    if (++this.count === 1) return nowMs
     // After few losses the next attempt may well win, so it gets any chance that it has.
-    return nowMs + (this.count < 5 ? 1 : 1.5) * this.attemptMs
+    this.neededMs = ++this.count === 1 ? nowMs : nowMs + (this.count < 5 ? 1 : 1.5) * this.attemptMs
+    return this.neededMs
+  }
+
+  /**
+   * Whether conflicts have taken half of a call's retries, or of its time. A large write then gets
+   * the lower limit: it may lose for ever, and apps fall back to batches only on TOO_LARGE.
+   */
+  haveTakenHalf(untilMs: number, timeoutMs: number, retries = retriesDefault): boolean {
+    return 2 * this.count > retries || 2 * (untilMs - this.neededMs) < timeoutMs
   }
 
   /** After several conflicts, reports them as the reason why the time or a rate limit ran out. */

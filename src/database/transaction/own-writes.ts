@@ -206,7 +206,7 @@ export class OwnWrites {
   }
 
   private tooManyEntries(): HarmonyError {
-    return tooManyEntries(`a ${this.isKeptSmall ? 'batch, or a slow function,' : 'transaction'} writes`, this.keysMax)
+    return this.isKeptSmall ? overLowerLimit() : tooManyEntries('a transaction writes', this.keysMax)
   }
 
   private keep(op: CoreOp, isChange: boolean): void {
@@ -262,6 +262,9 @@ export const tooLargeCommit = (cause: string): HarmonyError =>
 
 export const tooManyEntries = (who: string, limit: number): HarmonyError =>
   tooLargeCommit(`${who} at most ${limit} keys, including index entries and indexed words`)
+
+export const overLowerLimit = (): HarmonyError =>
+  tooManyEntries('a batch, or a write that is slow, keeps conflicting or exceeds a quota, has', batchOpsMax)
 
 /** The size of its data. */
 export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

@@ -7,7 +7,7 @@ import type { Isolation, Transaction, TransactionOptions } from '../../api/types
 import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
-import { LostConflicts, retryableConflict } from '../../core-ports/conflicts.ts'
+import { LostConflicts, retriesDefault, retryableConflict } from '../../core-ports/conflicts.ts'
 import { optionsOf, transactionNames } from '../../core-ports/option-names.ts'
 import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
@@ -25,7 +25,6 @@ import { CoreTransaction } from './transaction.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
 const isolations: readonly Isolation[] = ['serializable', 'snapshot', 'read-committed']
-const retriesDefault = 30
 /** A function may write what it finds missing, and succeed at the next attempt. */
 const ownConflictsMax = 3
 /** From this retry on, each run is watched for inner writes. */
@@ -44,6 +43,8 @@ const rareConflicts = 1 / 8
 
 interface RunOptions extends AttemptOptions {
   readonly retries: number
+  /** Index entries count towards the limit of writes. */
+  readonly isSmall?: boolean
 }
 
 /** A call of `transaction`, which lasts until an attempt commits or no other one may succeed. */
@@ -160,6 +161,7 @@ export class Transactions {
     assert(call.tx === undefined, 'a transaction runs one attempt at a time')
     const tx = this.attempt(call.run, previous?.startOrder ?? 0, call.deadlineMs, moment)
     if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
+    if (call.run.isSmall) tx.writes.keepSmall()
     call.tx = tx
     tx.inner = call.inner
     const body = beginBody(this.core, call.fn, call.retries >= suspectAfter || call.ownConflicts !== undefined)
@@ -233,7 +235,11 @@ export class Transactions {
     const { hadConflict } = tx
     const nowMs = timeoutClock(this.core.clock).now()
     if (hadConflict) call.lost ??= new LostConflicts()
-    const leftMs = deadlineMs - (hadConflict ? call.lost!.add(nowMs) : nowMs)
+    const spareMs = deadlineMs - (hadConflict ? call.lost!.add(nowMs) : nowMs)
+    const shrinks = hadConflict && tx.isLarge && call.lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
+    if (shrinks) call.run = { ...run, isSmall: true }
+    // A small attempt needs less time than the lost ones.
+    const leftMs = shrinks ? deadlineMs - nowMs : spareMs
     if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || mayRetry(error, run))) {
       const last = hadConflict ? retryableConflict(error) : error
       throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)

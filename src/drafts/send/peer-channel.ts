@@ -260,11 +260,13 @@ export class PeerChannel implements DraftChannel {
     const isOfContent = reason !== undefined || isHarmonyError(cause, 'CONFLICT') || isHarmonyError(cause, 'QUOTA')
     if (isOfContent && count > 1) return this.execute(deliveries.slice(0, count >> 1), isLocal)
     if (isOwnConflict(cause)) return [{ reason: cause.message, cause }]
-    if (reason !== undefined) return isLocal ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
+    // The few retries of a batch must not bring a large draft the lower limit.
+    const mayPassAlone = isLocal || (deliveries.length > 1 && attempt.tx.writes.isKeptSmall)
+    if (reason !== undefined) return mayPassAlone ? this.execute(deliveries.slice(0, 1)) : [{ reason, cause }]
     if (running === undefined || !isHarmonyError(cause, 'TIMEOUT')) throw cause
     // A draft must not time out again and again, or all later drafts would wait for it.
     const { draft } = deliveries[0]!
-    if (phase === 'running' && attempt.tx.parts.some(({ writes }) => writes.isLarge)) {
+    if (phase === 'running' && attempt.tx.isLarge) {
       this.tooSlow.add(draft)
       return this.execute(deliveries.slice(0, 1), isLocal)
     }

@@ -136,7 +136,7 @@ export class GuestCalls {
       return result
     } catch (error) {
       if (hasEnded || isHarmonyError(error, 'CLOSED')) throw error
-      if (tx.parts.some(({ writes }) => writes.isLarge)) throw largeAndLate()
+      if (tx.isLarge) throw largeAndLate()
       this.host.report(error)
       // After the rollback, the function's database calls fail. If it hangs on something else, or
       // is always slow, all drafts behind this one would wait too.

@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.ts'
 import { outsideScope } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Budget } from '../../base/budget.ts'
+import { detailsOf } from '../../base/error-details.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { sharedError } from '../../base/shared-error.ts'
 import { AuthorFields } from '../../collections/drafted/author-fields.ts'
@@ -113,8 +114,8 @@ interface Attempt {
   readonly writesMax: number
   /** `small`: index entries count towards the limit of writes. */
   readonly size: 'any' | 'small'
-  /** The transaction, until the first write has run to its end. */
-  running?: CoreTransaction | undefined
+  /** Undefined until the first write runs. */
+  progress?: { readonly tx: CoreTransaction; readonly phase: 'running' | 'committing' }
   readonly contest: Contest
 }
 
@@ -270,7 +271,7 @@ export class GuestWrites {
         // Any write of a group may have caused the error. A smaller group also conflicts less.
         writesMax = Math.ceil(attempt.writes.length / 4)
         if (attempt.writes.length > 1) continue
-        if (isLargeAndLate(attempt, error)) {
+        if (size === 'any' && failsBySize(attempt, error, endMs - answerMs)) {
           size = 'small'
           endMs = clock.now() + writeMs
           continue
@@ -329,9 +330,9 @@ export class GuestWrites {
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
     if (attempt.size === 'small') tx.writes.keepSmall()
-    attempt.running = tx
+    attempt.progress = { tx, phase: 'running' }
     const ran = await this.run(tx, first, ledger, attempt)
-    attempt.running = undefined
+    attempt.progress = { tx, phase: 'committing' }
     const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
     await this.host.turns.together()
@@ -577,9 +578,17 @@ const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boo
   write !== 'insert' ||
   Object.values(rules.write ?? {}).some(rule => rule.collection === collection && rule.readableReferences)
 
-/** It would be late again. Apps fall back to batches on TOO_LARGE, also inside a function. */
-const isLargeAndLate = ({ running }: Attempt, error: unknown): boolean =>
-  isHarmonyError(error, 'TIMEOUT') && running?.parts.some(({ writes }) => writes.isLarge) === true
+/**
+ * Whether a large write would fail like this again. Apps fall back to batches on TOO_LARGE, also
+ * inside a function.
+ */
+function failsBySize({ progress, contest }: Attempt, error: unknown, untilMs: number): boolean {
+  if (progress?.tx.isLarge !== true) return false
+  if (error instanceof ForGuest) return detailsOf(error.error).limit === 'bytesPerDay'
+  if (isHarmonyError(error, 'CONFLICT')) return error !== behindOthers() && contest.lost.haveTakenHalf(untilMs, writeMs)
+  // At the commit, a timeout comes from a rate limit or an election.
+  return isHarmonyError(error, 'TIMEOUT') && progress.phase === 'running'
+}
 
 function endTurn(contest: Contest): void {
   contest.turn?.end()

@@ -1,4 +1,5 @@
 /** Commits whose index entries exceed `batchOpsMax`, from peers, members and guests. */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { commitKeysMax } from '../../../src/core-ports/limits.ts'
 import { Site } from '../../released/board-site.ts'
@@ -26,8 +27,8 @@ const keys = 10_500
 const tooLarge = { code: 'TOO_LARGE' }
 const found = ({ collections }: Pick<Notebooks, 'collections'>) =>
   collections.notes.count({ index: 'text', match: 'wa0' }, { consistency: 'linearizable' })
-const mutate = (db: Notebooks) =>
-  (db.mutate as { deleteBook(): { committed: Promise<unknown> } }).deleteBook().committed
+const mutate = (db: Notebooks, name = 'deleteBook') =>
+  (db.mutate as Record<string, () => { committed: Promise<unknown> }>)[name]!().committed
 
 async function open(role: string, rules = rulesWith(), build = current): Promise<Notebooks> {
   if (role === 'peer') return site.peer<Notebooks>(current, role, app)
@@ -123,6 +124,21 @@ test("a large draft waits for its room's rate limit, and commits", async () => {
   resume!()
   await committed
   expect(await found(db)).toBe(0)
+})
+
+test('a large draft with others behind it commits after a few conflicts', async () => {
+  const elsewhere = AsyncLocalStorage.snapshot()
+  let losses = 0
+  async function contended(tx: NotebookTransaction): Promise<void> {
+    await deleteBook(tx)
+    if (losses++ < 6) await elsewhere(() => db.collections.notes.update(0, { book: 'diary', body: `edit ${losses}` }))
+  }
+  const next = ({ collections }: NotebookTransaction) => collections.books.put({ id: 'next' })
+  const mutators = { deleteBook: contended, next }
+  const db: Notebooks = await site.peer<Notebooks>(current, 'peer', { ...app, mutators })
+  await fill(db, 12_000)
+  await Promise.all([mutate(db), mutate(db, 'next')])
+  expect([losses > 6, await db.collections.notes.count()]).toEqual([true, 0])
 })
 
 test('a host of 0.7 refuses them, and takes batches', async () => {

@@ -1,4 +1,5 @@
 /** Programs that rely on the limits of a commit, and on the defaults of `harmonydb import`. */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
@@ -10,13 +11,38 @@ import { type Setting, testProgram } from './program.ts'
 const tooLarge = { code: 'TOO_LARGE' }
 const upTo = (length: number) => Array.from({ length }, (_, at) => at)
 
-async function hosted({ harmony, site }: Setting, rules = rulesWith()) {
+async function filledHost({ harmony, site }: Setting, rules = rulesWith()) {
   const listener = await site.listen()
   const host = await site.host(harmony, 'host', { rules }, listener)
   await host.rooms.create('home')
-  await host.use('home', db => fill(db as unknown as Notebooks, 12_000, 1000))
-  return site.user<Notebooks>(harmony, 'guest', listener, app)
+  const use = (work: (db: Notebooks) => Promise<unknown>) => host.use('home', db => work(db as unknown as Notebooks))
+  await use(db => fill(db, 12_000, 1000))
+  return { use, guest: (options: object = app) => site.user<Notebooks>(harmony, 'guest', listener, options) }
 }
+
+const hosted = async (setting: Setting, rules = rulesWith()) => (await filledHost(setting, rules)).guest()
+
+/** Deletes the book, or else marks it. @param afterwards Runs after a deletion that has fitted. */
+const archiveWith = (afterwards?: () => Promise<unknown>) => async (tx: NotebookTransaction) => {
+  try {
+    await deleteBook(tx)
+    await afterwards?.()
+    return 'deleted'
+  } catch (error) {
+    if ((error as { code?: string }).code !== 'TOO_LARGE') throw error
+    await tx.collections.books.put({ id: 'to purge' })
+    return 'marked'
+  }
+}
+
+/** An edit from there is no inner write of the transaction that waits for it. */
+const elsewhere = AsyncLocalStorage.snapshot()
+let edits = 0
+const editNote = ({ collections }: Pick<Notebooks, 'collections'>) =>
+  collections.notes.put({ id: 0, book: 'diary', body: `edit ${edits++}` })
+
+const committed = (db: Notebooks, mutator: string) =>
+  (db.mutate as Record<string, () => { committed: Promise<unknown> }>)[mutator]!().committed
 
 testProgram('0.7', 'plain keys, bytes and reads keep their limits', async ({ harmony, site }) => {
   const db = await site.peer<Notebooks>(harmony, 'laptop', app)
@@ -58,16 +84,7 @@ testProgram('0.7', 'a large call that is too slow is refused, so the app can fal
 })
 
 testProgram('0.7', 'a large call that is too slow falls back in its own catch', async setting => {
-  async function archive(tx: NotebookTransaction): Promise<string> {
-    try {
-      await deleteBook(tx)
-      return await new Promise(() => {})
-    } catch (error) {
-      if ((error as { code?: string }).code !== 'TOO_LARGE') throw error
-      await tx.collections.books.put({ id: 'to purge' })
-      return 'marked'
-    }
-  }
+  const archive = archiveWith(() => new Promise(() => {}))
   const db = await hosted(setting, rulesWith({ archive }, 3000))
   expect(await db.call['archive']!()).toBe('marked')
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
@@ -96,6 +113,54 @@ testProgram('0.7', "a guest's own large write is refused on a slow host, before 
   expect(await db.collections.notes.deleteMany({}, { atomic: false })).toEqual({ count: 12 })
   expect(setting.site.errors).toEqual([])
 })
+
+testProgram('0.7', "a peer's large write that keeps losing conflicts falls back", async ({ harmony, site }) => {
+  const archive = archiveWith(() => elsewhere(editNote, db))
+  const next = ({ collections }: NotebookTransaction) => collections.books.put({ id: 'next' })
+  const db: Notebooks = await site.peer<Notebooks>(harmony, 'laptop', { ...app, mutators: { archive, next } })
+  await fill(db, 12_000, 1000)
+  expect(await db.transaction(archive, { retries: 3 })).toBe('marked')
+  await db.collections.books.delete('to purge')
+  await Promise.all(['archive', 'next'].map(mutator => committed(db, mutator)))
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([3, 12])
+})
+
+testProgram('0.7', 'putMany beside a busy writer is stored, or can fall back', async setting => {
+  const host = await filledHost(setting)
+  const db = await host.guest()
+  const notes = notesWith(12_000, 1000).map(note => ({ ...note, body: note.body.replaceAll('w', 'v') }))
+  let outcome: string | undefined
+  db.collections.notes.putMany(notes).then(
+    () => (outcome = 'stored'),
+    ({ code }) => (outcome = code),
+  )
+  while (outcome === undefined) await host.use(editNote)
+  expect(['stored', 'TOO_LARGE']).toContain(outcome)
+})
+
+testProgram('0.7', "a guest's large call that keeps losing conflicts falls back", async setting => {
+  const archive = archiveWith(() => elsewhere(host.use, editNote))
+  const host: Awaited<ReturnType<typeof filledHost>> = await filledHost(setting, rulesWith({ archive }))
+  const db = await host.guest()
+  expect(await db.call['archive']!()).toBe('marked')
+  expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
+  expect(setting.site.errors).toEqual([])
+})
+
+for (const [which, bytesPerDay] of Object.entries({ 'a small': 50_000, 'the rest of a': 300_000 }))
+  testProgram('0.7', `a large draft that exceeds ${which} daily quota falls back`, async setting => {
+    const archive = archiveWith()
+    const rules = rulesWith({ archive })
+    const host = await filledHost(setting, {
+      ...rules,
+      guests: { limits: { ...rules.guests!.limits, bytesPerDay, valueBytes: bytesPerDay } },
+    })
+    const db = await host.guest({ ...app, mutators: { archive } })
+    await db.collections.notes.put({ id: -1, book: 'diary', body: ' '.repeat(bytesPerDay - 40_000) })
+    await committed(db, 'archive')
+    expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 13])
+    expect(setting.site.errors).toEqual([])
+  })
 
 testProgram('0.7', 'import keeps its batches small', async ({ harmony, site, entries }) => {
   const before = await site.peer<Notebooks>(harmony, 'laptop', app)
