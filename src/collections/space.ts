@@ -245,6 +245,8 @@ export class CollectionSpace {
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw lost.explaining(error)
         const isLate = lost.add(timeoutClock(core.clock).now()) >= untilMs
+        if (all.length + additions.length > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs))
+          throw overLowerLimit()
         // A retryable conflict is with a prepared transaction. If that has read the catalog, nobody
         // else can create a collection.
         if (error.retryable && (isLate || !creates)) throw error
@@ -279,9 +281,6 @@ export class CollectionSpace {
       isGuest: this.isGuest,
       reserved: this.reserved,
       totals: this.totals,
-      onPlanned(keys) {
-        if (keys > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs)) throw overLowerLimit()
-      },
       assertWaiting(total) {
         if (timeoutClock(core.clock).now() < untilMs) return
         const message = `this write moves the total "${total}" towards its bound, and timed out while that total was being built, or its documents migrated; it was not sent. Try again`

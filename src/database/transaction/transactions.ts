@@ -236,11 +236,15 @@ export class Transactions {
     const nowMs = timeoutClock(this.core.clock).now()
     if (hadConflict) call.lost ??= new LostConflicts()
     const spareMs = deadlineMs - (hadConflict ? call.lost!.add(nowMs) : nowMs)
-    const shrinks = hadConflict && tx.isLarge && call.lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
+    // If a host refuses the commit, the function must get that error, because it may catch it.
+    const failsBySize = hadConflict
+      ? call.lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
+      : tx.committing && isHarmonyError(error, 'TOO_LARGE')
+    const shrinks = failsBySize && tx.isLarge
     if (shrinks) call.run = { ...run, isSmall: true }
     // A small attempt needs less time than the lost ones.
     const leftMs = shrinks ? deadlineMs - nowMs : spareMs
-    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || mayRetry(error, run))) {
+    if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || shrinks || mayRetry(error, run))) {
       const last = hadConflict ? retryableConflict(error) : error
       throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)
     }

@@ -114,8 +114,6 @@ interface Attempt {
   readonly writesMax: number
   /** `small`: index entries count towards the limit of writes. */
   readonly size: 'any' | 'small'
-  /** Undefined until the first write runs. */
-  progress?: { readonly tx: CoreTransaction; readonly phase: 'running' | 'committing' }
   readonly contest: Contest
 }
 
@@ -124,6 +122,8 @@ interface Contest {
   readonly lost: LostConflicts
   /** The write's turn, held from its first attempt to commit. */
   turn: Turn | undefined
+  /** The last attempt that got as far as running the write. */
+  latest?: { readonly tx: CoreTransaction; readonly phase: 'running' | 'committing' }
 }
 
 interface Called {
@@ -271,7 +271,7 @@ export class GuestWrites {
         // Any write of a group may have caused the error. A smaller group also conflicts less.
         writesMax = Math.ceil(attempt.writes.length / 4)
         if (attempt.writes.length > 1) continue
-        if (size === 'any' && failsBySize(attempt, error, endMs - answerMs)) {
+        if (size === 'any' && failsBySize(contest, error, endMs - answerMs)) {
           size = 'small'
           endMs = clock.now() + writeMs
           continue
@@ -330,9 +330,9 @@ export class GuestWrites {
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
     if (attempt.size === 'small') tx.writes.keepSmall()
-    attempt.progress = { tx, phase: 'running' }
+    attempt.contest.latest = { tx, phase: 'running' }
     const ran = await this.run(tx, first, ledger, attempt)
-    attempt.progress = { tx, phase: 'committing' }
+    attempt.contest.latest = { tx, phase: 'committing' }
     const own = ledger.addWrite(first, ran)
     const others = attempt.backlog?.at(1) === undefined ? [] : await this.fillGroup(tx, ledger, attempt, endMs)
     await this.host.turns.together()
@@ -582,12 +582,12 @@ const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boo
  * Whether a large write would fail like this again. Apps fall back to batches on TOO_LARGE, also
  * inside a function.
  */
-function failsBySize({ progress, contest }: Attempt, error: unknown, untilMs: number): boolean {
-  if (progress?.tx.isLarge !== true) return false
-  if (error instanceof ForGuest) return detailsOf(error.error).limit === 'bytesPerDay'
-  if (isHarmonyError(error, 'CONFLICT')) return error !== behindOthers() && contest.lost.haveTakenHalf(untilMs, writeMs)
+function failsBySize({ latest, lost }: Contest, error: unknown, untilMs: number): boolean {
+  if (latest?.tx.isLarge !== true) return false
+  if (error instanceof ForGuest) return ['bytesPerDay', 'busyMsPerSecond'].includes(detailsOf(error.error).limit ?? '')
+  if (isHarmonyError(error, 'CONFLICT')) return error !== behindOthers() && lost.haveTakenHalf(untilMs, writeMs)
   // At the commit, a timeout comes from a rate limit or an election.
-  return isHarmonyError(error, 'TIMEOUT') && progress.phase === 'running'
+  return isHarmonyError(error, 'TIMEOUT') && latest.phase === 'running'
 }
 
 function endTurn(contest: Contest): void {

@@ -131,14 +131,14 @@ test('a large draft with others behind it commits after a few conflicts', async 
   let losses = 0
   async function contended(tx: NotebookTransaction): Promise<void> {
     await deleteBook(tx)
-    if (losses++ < 6) await elsewhere(() => db.collections.notes.update(0, { book: 'diary', body: `edit ${losses}` }))
+    if (losses++ < 3) await elsewhere(() => db.collections.notes.update(0, { book: 'diary', body: `edit ${losses}` }))
   }
   const next = ({ collections }: NotebookTransaction) => collections.books.put({ id: 'next' })
   const mutators = { deleteBook: contended, next }
   const db: Notebooks = await site.peer<Notebooks>(current, 'peer', { ...app, mutators })
   await fill(db, 12_000)
   await Promise.all([mutate(db), mutate(db, 'next')])
-  expect([losses > 6, await db.collections.notes.count()]).toEqual([true, 0])
+  expect([losses > 3, await db.collections.notes.count()]).toEqual([true, 0])
 })
 
 test('a host of 0.7 refuses them, and takes batches', async () => {

@@ -20,6 +20,8 @@ async function filledHost({ harmony, site }: Setting, rules = rulesWith()) {
   return { use, guest: (options: object = app) => site.user<Notebooks>(harmony, 'guest', listener, options) }
 }
 
+type FilledHost = Awaited<ReturnType<typeof filledHost>>
+
 const hosted = async (setting: Setting, rules = rulesWith()) => (await filledHost(setting, rules)).guest()
 
 /** Deletes the book, or else marks it. @param afterwards Runs after a deletion that has fitted. */
@@ -140,12 +142,33 @@ testProgram('0.7', 'putMany beside a busy writer is stored, or can fall back', a
 
 testProgram('0.7', "a guest's large call that keeps losing conflicts falls back", async setting => {
   const archive = archiveWith(() => elsewhere(host.use, editNote))
-  const host: Awaited<ReturnType<typeof filledHost>> = await filledHost(setting, rulesWith({ archive }))
+  const host: FilledHost = await filledHost(setting, rulesWith({ archive }))
   const db = await host.guest()
   expect(await db.call['archive']!()).toBe('marked')
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
   expect(setting.site.errors).toEqual([])
 })
+
+testProgram('0.7', "a large call falls back if its conflicts use up its guest's time", async setting => {
+  const archive = archiveWith(() => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+    return elsewhere(host.use, editNote)
+  })
+  const limits = { ruleMs: 60_000, busyMsPerSecond: 1, busyMsBurst: 20 }
+  const host: FilledHost = await filledHost(setting, { ...rulesWith({ archive }), guests: { limits } })
+  expect(await (await host.guest()).call['archive']!()).toBe('marked')
+})
+
+testProgram(
+  '0.7',
+  "a guest's transaction falls back in its own catch if the host has no room for it",
+  async setting => {
+    const rules = rulesWith()
+    const db = await hosted(setting, { ...rules, guests: { limits: { ...rules.guests!.limits, bytesPerDay: 50_000 } } })
+    expect(await db.transaction(archiveWith())).toBe('marked')
+    expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([2, 12])
+  },
+)
 
 for (const [which, bytesPerDay] of Object.entries({ 'a small': 50_000, 'the rest of a': 300_000 }))
   testProgram('0.7', `a large draft that exceeds ${which} daily quota falls back`, async setting => {
