@@ -227,6 +227,8 @@ export class CollectionSpace {
     /** The timeline of the data on which the write is planned. */
     let timeline = catalogs.timeline()
     const lost = new LostConflicts()
+    /** Only of a call with many documents. A single one cannot be split. */
+    let plannedKeys = 0
     const send = async (
       { ops: all, entriesFrom, additions, checks, creates, level }: PlannedWrite,
       ranges: readonly RangeCheck[],
@@ -245,8 +247,7 @@ export class CollectionSpace {
       } catch (error) {
         if (!isHarmonyError(error, 'CONFLICT')) throw lost.explaining(error)
         const isLate = lost.add(timeoutClock(core.clock).now()) >= untilMs
-        if (all.length + additions.length > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs))
-          throw overLowerLimit()
+        if (plannedKeys > batchOpsMax && lost.haveTakenHalf(untilMs, timeoutMs)) throw overLowerLimit()
         // A retryable conflict is with a prepared transaction. If that has read the catalog, nobody
         // else can create a collection.
         if (error.retryable && (isLate || !creates)) throw error
@@ -281,6 +282,9 @@ export class CollectionSpace {
       isGuest: this.isGuest,
       reserved: this.reserved,
       totals: this.totals,
+      onPlanned(keys) {
+        plannedKeys = keys
+      },
       assertWaiting(total) {
         if (timeoutClock(core.clock).now() < untilMs) return
         const message = `this write moves the total "${total}" towards its bound, and timed out while that total was being built, or its documents migrated; it was not sent. Try again`

@@ -140,6 +140,22 @@ testProgram('0.7', 'putMany beside a busy writer is stored, or can fall back', a
   expect(['stored', 'TOO_LARGE']).toContain(outcome)
 })
 
+testProgram('0.7', 'a single document with many words commits after many conflicts', async ({ harmony, site }) => {
+  const indexes = { body: { words: ['body'] }, book: { words: ['book'] } }
+  const notes = { schema: app.collections.notes.schema, key: 'id', indexes }
+  const db = await site.peer<Notebooks>(harmony, 'laptop', { collections: { notes } })
+  const [before, after] = ['w', 'v'].map(letter => notesWith(3000, 3000)[0]!.body.replaceAll('w', letter))
+  await db.collections.notes.put({ id: 0, book: before!, body: before! })
+  let runs = 0
+  async function change(note: { id: number; book: string; body: string }) {
+    const rival = (tx: NotebookTransaction) => tx.collections.notes.put({ ...note, body: `${note.body} ` })
+    if (runs++ < 17) await elsewhere(() => db.transaction(rival))
+    return { ...note, book: after!, body: after! }
+  }
+  await db.collections.notes.update(0, change as never, { timeoutMs: 600_000 })
+  expect([runs, (await db.collections.notes.get(0))!.body]).toEqual([18, after])
+})
+
 testProgram('0.7', "a guest's large call that keeps losing conflicts falls back", async setting => {
   const archive = archiveWith(() => elsewhere(host.use, editNote))
   const host: FilledHost = await filledHost(setting, rulesWith({ archive }))
@@ -151,10 +167,10 @@ testProgram('0.7', "a guest's large call that keeps losing conflicts falls back"
 
 testProgram('0.7', "a large call falls back if its conflicts use up its guest's time", async setting => {
   const archive = archiveWith(() => {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300)
     return elsewhere(host.use, editNote)
   })
-  const limits = { ruleMs: 60_000, busyMsPerSecond: 1, busyMsBurst: 20 }
+  const limits = { ruleMs: 60_000, busyMsPerSecond: 1, busyMsBurst: 200 }
   const host: FilledHost = await filledHost(setting, { ...rulesWith({ archive }), guests: { limits } })
   expect(await (await host.guest()).call['archive']!()).toBe('marked')
 })
