@@ -5,6 +5,12 @@ import type { AwakeClock } from './awake-clock.ts'
 import type { State } from './life/machine.ts'
 import type { AcknowledgedCommits } from './peer-types.ts'
 
+/** The option `servers` of a join. */
+export interface Declaration {
+  readonly count: number
+  readonly join: 'running' | 'ended'
+}
+
 export interface PeerHost {
   readonly store: Store
   /** The clock for the time limits of clients. */
@@ -18,8 +24,8 @@ export interface PeerHost {
   awaitsRoom(): boolean
   /** The device has yet to get its room's data, and its join brings no writes along (INVITE7). */
   hasNothing(): boolean
-  /** The servers that a join declares, also before it has reached the life machine. */
-  expectedServers(): number | undefined
+  /** Also before the join has reached the life machine, and after it has failed. */
+  declaration(): Declaration | undefined
   /** Time has passed, or something in `view` has changed. */
   onView(): void
   /** A handshake with a peer of the room has failed. */

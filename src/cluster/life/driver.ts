@@ -19,6 +19,7 @@ import {
 import type { Cancel, Completion, Done } from '../../platform.ts'
 import { AwakeClock } from '../awake-clock.ts'
 import { Peer } from '../peer.ts'
+import type { PeerHost } from '../peer-host.ts'
 import { type AcknowledgedCommits, committedIfSole, type PeerJoin, type PeerOptions } from '../peer-types.ts'
 import { fatalError } from '../refusals.ts'
 import type { DepartureKind } from '../voters/departures.ts'
@@ -55,7 +56,7 @@ export interface LifeOptions extends PeerOptions {
   readonly awaitsRoom?: () => boolean
   /** See `PeerHost.hasNothing`. */
   readonly hasNothing?: () => boolean
-  readonly expectedServers?: () => number | undefined
+  readonly declaration?: PeerHost['declaration']
   /** A new peer and a new store have replaced the old ones. */
   readonly onReplaced?: () => void
   /** A forked peer has given up its history for that of the room. */
@@ -395,7 +396,7 @@ export class Life {
       hasStagedData: () => !store.isReplacement && this.options.hasStagedData?.() === true,
       awaitsRoom: () => this.options.awaitsRoom?.() === true,
       hasNothing: () => this.options.hasNothing?.() === true,
-      expectedServers: () => this.options.expectedServers?.(),
+      declaration: () => this.options.declaration?.(),
       // Inside the peer's constructor, the machine cannot read the peer's view yet.
       onView: () =>
         this.running?.store === store ? this.send(tick) : this.options.platform.clock.soon(() => this.send(tick)),

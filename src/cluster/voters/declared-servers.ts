@@ -11,6 +11,8 @@
  *       leaves a vacant one (`autopilot.ts`).
  * SERVERS4  A server is ready once it has caught up, and votes in every space. A spare one is ready
  *       while it reaches all voters. Only then is it shown as `ok`, and its join complete.
+ * SERVERS5  The number outlasts a join that fails, so a server commits nothing alone between two
+ *       attempts. `leave` and a join without the option end that (`peer-core/room/machine.ts`).
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
@@ -52,7 +54,7 @@ export class DeclaredServers {
 
   /** 0 without the option. */
   get count(): number {
-    return serversIn(this.host.state()) ?? this.host.expectedServers() ?? 0
+    return serversIn(this.host.state()) ?? this.host.declaration()?.count ?? 0
   }
 
   /** SERVERS2 */
@@ -69,13 +71,16 @@ export class DeclaredServers {
 
   /** Requests fail at once, because the others have had their time to arrive. */
   get isPaused(): boolean {
+    if (this.hasFailed) return this.areMissing
     const state = this.host.state()
     return serversIn(state) !== undefined && this.areMissing && !isArriving(state, this.host.clientClock.now())
   }
 
   missingError(maybeCommitted: boolean): HarmonyError {
-    const message = `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling. Reads with consistency 'local' still answer`
-    return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
+    const cause = this.hasFailed
+      ? `the join as one of ${this.count} servers has failed, so this one takes no writes. Join again, or call cluster.leave() to work alone`
+      : `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling`
+    return new HarmonyError('NO_QUORUM', `${cause}. Reads with consistency 'local' still answer`, { maybeCommitted })
   }
 
   /** SERVERS3. The vote of this running server cannot become vacant, so it must stay. */
@@ -113,6 +118,11 @@ export class DeclaredServers {
     const isSettled = (group: Group | undefined): boolean =>
       group !== undefined && (group.isOver || (group.hasCaughtUp && group.replica?.status().changePending === false))
     return spaces.directory.isCurrent && [this.parts.home(), ...groups].every(isSettled) && this.hasPlaces
+  }
+
+  /** SERVERS5 */
+  private get hasFailed(): boolean {
+    return this.host.declaration()?.join === 'ended'
   }
 
   private get hasPlaces(): boolean {

@@ -63,6 +63,8 @@ export interface State {
   readonly passed: readonly JoinCall[]
   /** Joins count from their call on, even before they reach the queue (INVITE7). */
   readonly expected: readonly CoreJoin[]
+  /** The number that the last join has declared, until the application leaves (SERVERS5). */
+  readonly servers: number | undefined
   /** The room of the last first join. A cancellation may cross its answer. */
   readonly joined: string | undefined
   /** The cluster whose seal was reported to the application. */
@@ -212,6 +214,7 @@ export const initialState: State = {
   queue: [],
   passed: [],
   expected: [],
+  servers: undefined,
   joined: undefined,
   told: undefined,
   resealedAt: undefined,
@@ -221,8 +224,20 @@ type Machine = { -readonly [Part in keyof State]: State[Part] } & { readonly vie
 
 export function step(state: State, event: Event, view: View): [State, readonly Effect[]] {
   // This runs after each commit, and V8 adds properties behind a spread very slowly.
-  const { links, change, queue, passed, expected, joined, told, resealedAt } = state
-  const machine: Machine = { links, change, queue, passed, expected, joined, told, resealedAt, view, effects: [] }
+  const { links, change, queue, passed, expected, servers, joined, told, resealedAt } = state
+  const machine: Machine = {
+    links,
+    change,
+    queue,
+    passed,
+    expected,
+    servers,
+    joined,
+    told,
+    resealedAt,
+    view,
+    effects: [],
+  }
   handle(machine, event)
   if (machine.queue.length > 0) takeUpCalls(machine)
   if (machine.change === undefined && !view.isOver) look(machine)
@@ -231,8 +246,8 @@ export function step(state: State, event: Event, view: View): [State, readonly E
   return [next, machine.effects]
 }
 
-function stateOf({ links, change, queue, passed, expected, joined, told, resealedAt }: Machine): State {
-  return { links, change, queue, passed, expected, joined, told, resealedAt }
+function stateOf({ links, change, queue, passed, expected, servers, joined, told, resealedAt }: Machine): State {
+  return { links, change, queue, passed, expected, servers, joined, told, resealedAt }
 }
 
 function handle(machine: Machine, event: Event): void {
@@ -286,7 +301,8 @@ export type Expectation =
 
 /** These events start no job, and must not queue: the caller's next request depends on them. */
 export function stepAtOnce(state: State, event: Expectation, view: View): [next: State, failsRequests: boolean] {
-  if (event.type === 'expect') return [{ ...state, expected: [...state.expected, event.join] }, false]
+  if (event.type === 'expect')
+    return [{ ...state, expected: [...state.expected, event.join], servers: event.join.servers?.count }, false]
   const isMeant = (join: CoreJoin): boolean =>
     event.type === 'givenUp' ? join.room.normalize() === event.room.normalize() : join === event.join
   const next = { ...state, expected: state.expected.filter(join => !isMeant(join)) }
@@ -485,6 +501,8 @@ function takeUp(machine: Machine, call: Call): void {
   const { links, change, view } = machine
   switch (call.type) {
     case 'join':
+      // An earlier leave may have been taken up since this join was expected.
+      machine.servers = call.join.servers?.count
       return join(machine, call)
     case 'remember': {
       const next = linksFor(machine, call.join)
@@ -498,6 +516,7 @@ function takeUp(machine: Machine, call: Call): void {
       machine.change = { ...change, callers: [...change.callers, call] }
       return
     case 'leave':
+      machine.servers = undefined
       return leaveRoom(machine, call)
     case 'cancel':
       return cancel(machine, call)

@@ -283,3 +283,66 @@ describe('SERVERS4', () => {
     expect(d.db.cluster.status().role).toBe('follower')
   })
 })
+
+describe('SERVERS5', () => {
+  /** A server with data, and no others. */
+  async function timedOut() {
+    const all = site()
+    const { cluster, a } = all
+    await a.open()
+    for (const db of [a.db, a.db.space('shop')]) await cluster.run(db.put('seat', 'ada'))
+    await expect(a.join({ servers: 3, timeoutMs: 1000 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+    return all
+  }
+
+  it('a server confirms nothing between a join that has timed out and the next one', async () => {
+    const { cluster, a, b, c, start } = await timedOut()
+    await expect(cluster.run(a.db.put('seat', 'bob'))).rejects.toMatchObject({ maybeCommitted: false })
+    await cluster.advance(10_000)
+    for (const db of [a.db, a.db.space('shop')]) {
+      await expect(cluster.run(db.put('seat', 'bob'))).rejects.toMatchObject(fewer('has failed'))
+      expect(await cluster.run(db.get('seat', { consistency: 'local' }))).toBe('ada')
+    }
+    expect(healthOf(a)).toBe('no-quorum')
+    await start([b, c])
+    await a.join({ servers: 3 })
+    for (const db of [c.db, c.db.space('shop')]) expect(await cluster.run(db.get('seat'))).toBe('ada')
+  })
+
+  it('an old backup sells no seat after its join has met the room', async () => {
+    const { cluster, d, three } = site()
+    await three()
+    await cluster.run((await d.open()).put('lamp', 1))
+    await expect(d.join({ servers: 3 })).rejects.toMatchObject({ code: 'ROOM_CONFLICT' })
+    for (const call of [() => d.db.put('seat', 'bob'), () => d.db.get('seat')])
+      await expect(cluster.run<unknown>(call)).rejects.toMatchObject(fewer('has failed'))
+    await d.join({ servers: 3, onConflict: 'discard-local' })
+    expect(await cluster.run(d.db.getMany(['seat', 'lamp']))).toEqual(['ada', undefined])
+  })
+
+  it.each(['leader', 'follower'])('a %s that was removed can still call leave', async role => {
+    const { cluster, a, b, c, three } = site()
+    await three()
+    const removed = [a, b, c].find(({ db }) => db.cluster.status().role === role)!
+    await cluster.run((removed === a ? b : a).db.cluster.remove(idOf(removed)))
+    await advanceUntil(cluster, () => healthOf(removed) === 'left')
+    await cluster.run(removed.db.cluster.leave())
+    await expect(cluster.run(removed.db.put('seat', 'bob'))).rejects.toMatchObject({ code: 'NOT_MEMBER' })
+  })
+
+  it.each<[string, string, (peer: SimulatedPeer) => Promise<unknown>]>([
+    ['leave', 'solo', ({ db }) => db.cluster.leave()],
+    [
+      'leave amid another join',
+      'solo',
+      peer => Promise.allSettled([peer.enter({ servers: 3 }), peer.db.cluster.leave()]),
+    ],
+    ['a join without the option', 'ok', peer => peer.enter()],
+  ])('after %s, it is %s, and commits alone', async (_, health, goOn) => {
+    const { cluster, a } = await timedOut()
+    await cluster.advance(1000)
+    await cluster.run(goOn(a))
+    for (const db of [a.db, a.db.space('shop')]) await cluster.run(db.put('seat', 'bob'))
+    expect(healthOf(a)).toBe(health)
+  })
+})
