@@ -301,8 +301,10 @@ export type Expectation =
 
 /** These events start no job, and must not queue: the caller's next request depends on them. */
 export function stepAtOnce(state: State, event: Expectation, view: View): [next: State, failsRequests: boolean] {
-  if (event.type === 'expect')
-    return [{ ...state, expected: [...state.expected, event.join], servers: event.join.servers?.count }, false]
+  if (event.type === 'expect') {
+    const servers = (currentJoin(state, view) ?? event.join).servers?.count
+    return [{ ...state, expected: [...state.expected, event.join], servers }, false]
+  }
   const isMeant = (join: CoreJoin): boolean =>
     event.type === 'givenUp' ? join.room.normalize() === event.room.normalize() : join === event.join
   const next = { ...state, expected: state.expected.filter(join => !isMeant(join)) }
@@ -502,7 +504,7 @@ function takeUp(machine: Machine, call: Call): void {
   switch (call.type) {
     case 'join':
       // An earlier leave may have been taken up since this join was expected.
-      machine.servers = call.join.servers?.count
+      machine.servers = (view.stay ?? call.join).servers?.count
       return join(machine, call)
     case 'remember': {
       const next = linksFor(machine, call.join)

@@ -320,6 +320,17 @@ describe('SERVERS5', () => {
     expect(await cluster.run(d.db.getMany(['seat', 'lamp']))).toEqual(['ada', undefined])
   })
 
+  it('a join without the option that is refused changes nothing', async () => {
+    const { cluster, a } = site()
+    await cluster.run((await a.open()).put('seat', 'ada'))
+    const declared = a.enter({ servers: 3, timeoutMs: 1000 }).catch(({ code }) => code)
+    await cluster.advance(100)
+    await expect(a.join({ room: 'other' })).rejects.toMatchObject({ code: 'VALIDATION' })
+    expect(await cluster.run(declared)).toBe('TIMEOUT')
+    await cluster.advance(1000)
+    await expect(cluster.run(a.db.put('seat', 'bob'))).rejects.toMatchObject(fewer('has failed'))
+  })
+
   it.each(['leader', 'follower'])('a %s that was removed can still call leave', async role => {
     const { cluster, a, b, c, three } = site()
     await three()
