@@ -6,6 +6,7 @@
 import type { Isolation, Transaction, TransactionOptions } from '../../api/types.ts'
 import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
+import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { LostConflicts, retriesDefault, retryableConflict } from '../../core-ports/conflicts.ts'
 import { optionsOf, transactionNames } from '../../core-ports/option-names.ts'
@@ -51,7 +52,7 @@ interface RunOptions extends AttemptOptions {
 interface Call<T> {
   readonly fn: (tx: Transaction) => T | Promise<T>
   run: RunOptions
-  readonly deadlineMs: number
+  deadlineMs: number
   retries: number
   /** How many attempts in a row have failed to read several spaces. */
   misread: number
@@ -231,19 +232,19 @@ export class Transactions {
     error: unknown,
   ): Promise<readonly SpaceSnapshot[] | undefined> {
     if (tx.isAcross && !call.run.isTracked) call.run = { ...call.run, isTracked: true }
-    const { run, deadlineMs } = call
+    const { run } = call
     const { hadConflict } = tx
     const nowMs = timeoutClock(this.core.clock).now()
     if (hadConflict) call.lost ??= new LostConflicts()
-    const spareMs = deadlineMs - (hadConflict ? call.lost!.add(nowMs) : nowMs)
-    // If a host refuses the commit, the function must get that error, because it may catch it.
-    const failsBySize = hadConflict
-      ? call.lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
-      : tx.committing && isHarmonyError(error, 'TOO_LARGE')
-    const shrinks = failsBySize && tx.isLarge
-    if (shrinks) call.run = { ...run, isSmall: true }
-    // A small attempt needs less time than the lost ones.
-    const leftMs = shrinks ? deadlineMs - nowMs : spareMs
+    const neededMs = hadConflict ? call.lost!.add(nowMs) : nowMs
+    const shrinks = tx.isLarge && failsBySize(call, tx, error)
+    if (shrinks) {
+      call.run = { ...run, isSmall: true }
+      // The large attempts must not take the time that the app's fallback needs.
+      call.deadlineMs = this.deadlineMs(run)
+    }
+    const { deadlineMs } = call
+    const leftMs = deadlineMs - (shrinks ? nowMs : neededMs)
     if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || shrinks || mayRetry(error, run))) {
       const last = hadConflict ? retryableConflict(error) : error
       throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)
@@ -292,6 +293,17 @@ export class Transactions {
     const ms = Math.min(leftMs, fraction * backoffMs({ minMs: 1, maxMs: pauseMsMax }, attempt))
     return pause(this.core.clock, ms)
   }
+}
+
+/**
+ * Whether a large attempt may well fail like this again. The function then runs with the lower
+ * limit, because it may catch TOO_LARGE and write less.
+ */
+function failsBySize<T>({ run, deadlineMs, lost }: Call<T>, tx: CoreTransaction, error: unknown): boolean {
+  if (tx.hadConflict) return lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
+  if (!isHarmonyError(error) || error.maybeCommitted) return false
+  // At the commit, a timeout comes from a rate limit or an election.
+  return tx.committing ? error.code === 'TOO_LARGE' || detailsOf(error).limit === 'bytes' : error.code === 'TIMEOUT'
 }
 
 /** INNER2. Returns the highest count among the reads that this attempt has outdated itself. */

@@ -73,8 +73,6 @@ export class PeerChannel implements DraftChannel {
   /** A batch ends with its refusal (D20), so nothing is left to do. */
   readonly recall = (): void => {}
   private readonly inheritances = new WeakMap<StoredDraft, Inheritance>()
-  /** They have timed out in a large write, so they get TOO_LARGE at the lower limit. */
-  private readonly tooSlow = new WeakSet<StoredDraft>()
   private readonly options: PeerOptions
   private readonly watermark: ExecutedWatermark
   /** The last attempt has failed, perhaps because this peer is far behind its leader. */
@@ -208,7 +206,6 @@ export class PeerChannel implements DraftChannel {
     const { life, mutators, outbox } = this.options
     const { tx } = attempt
     tx.hasReadVersions = false
-    if (this.tooSlow.has(draft)) tx.writes.keepSmall()
     tx.defaults.reset()
     tx.defaults.timerKey = timerKeys(draft.id)
     const inheritance = this.inheritances.get(draft) ?? new Inheritance()
@@ -266,10 +263,6 @@ export class PeerChannel implements DraftChannel {
     if (running === undefined || !isHarmonyError(cause, 'TIMEOUT')) throw cause
     // A draft must not time out again and again, or all later drafts would wait for it.
     const { draft } = deliveries[0]!
-    if (phase === 'running' && attempt.tx.isLarge) {
-      this.tooSlow.add(draft)
-      return this.execute(deliveries.slice(0, 1), isLocal)
-    }
     if (!(await hangs(this.options.core.clock, running))) throw cause
     return [{ reason: `${draft.mutator} does not return; a mutator may await nothing but its transaction`, cause }]
   }

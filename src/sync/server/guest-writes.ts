@@ -584,7 +584,8 @@ const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boo
  */
 function failsBySize({ latest, lost }: Contest, error: unknown, untilMs: number): boolean {
   if (latest?.tx.isLarge !== true) return false
-  if (error instanceof ForGuest) return ['bytesPerDay', 'busyMsPerSecond'].includes(detailsOf(error.error).limit ?? '')
+  const { limit = '' } = detailsOf(error instanceof ForGuest ? error.error : error)
+  if (['bytes', 'bytesPerDay', 'busyMsPerSecond'].includes(limit)) return true
   if (isHarmonyError(error, 'CONFLICT')) return error !== behindOthers() && lost.haveTakenHalf(untilMs, writeMs)
   // At the commit, a timeout comes from a rate limit or an election.
   return isHarmonyError(error, 'TIMEOUT') && latest.phase === 'running'

@@ -127,6 +127,31 @@ testProgram('0.7', "a peer's large write that keeps losing conflicts falls back"
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([3, 12])
 })
 
+testProgram('0.7', "a peer's large write that is too slow falls back", async ({ harmony, site }) => {
+  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+  await fill(db, 12_000, 1000)
+  const archive = archiveWith(() => new Promise(() => {}))
+  expect(await db.transaction(archive, { timeoutMs: 5000 })).toBe('marked')
+})
+
+testProgram('0.7', "a large write that exceeds its room's quota falls back", async ({ harmony, site }) => {
+  async function importAll({ collections }: NotebookTransaction): Promise<string> {
+    const error = await collections.notes.putMany(notesWith(12_000, 1000)).catch(error => error)
+    if (error?.code !== 'TOO_LARGE') return 'imported'
+    await collections.books.put({ id: 'to import' })
+    return 'marked'
+  }
+  const listener = await site.listen()
+  const host = await site.host(harmony, 'host', { rules: rulesWith({ importAll }) }, listener)
+  await host.rooms.create('home', { limits: { bytes: 150_000 } })
+  const use = <T>(work: (db: Notebooks) => Promise<T>) => host.use('home', db => work(db as unknown as Notebooks))
+  await use(db => db.collections.books.put({ id: 'diary' }))
+  const guest = await site.user<Notebooks>(harmony, 'guest', listener, app)
+  expect(await guest.call['importAll']!()).toBe('marked')
+  expect(await use(db => db.transaction(importAll))).toBe('marked')
+  expect(await guest.transaction(importAll)).toBe('marked')
+})
+
 testProgram('0.7', 'putMany beside a busy writer is stored, or can fall back', async setting => {
   const host = await filledHost(setting)
   const db = await host.guest()
