@@ -25,6 +25,11 @@ export interface AttemptOptions {
   readonly timeoutMs: number
   /** The caller has set no `timeoutMs`, so a large commit gets more time. */
   readonly allowsForSize: boolean
+  /**
+   * Index entries count towards the limit of writes. A large attempt may fail by its size, so only
+   * a function that can then run again may make one.
+   */
+  readonly isSmall: boolean
 }
 
 export interface Attempt {

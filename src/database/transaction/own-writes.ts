@@ -82,6 +82,11 @@ export class OwnWrites {
     this.keysMax = batchOpsMax
   }
 
+  /** For a trial that commits nothing, and for a caller that itself repeats with `keepSmall`. */
+  allowLarge(): void {
+    this.keysMax = commitKeysMax
+  }
+
   get isKeptSmall(): boolean {
     return this.keysMax === batchOpsMax
   }
@@ -264,7 +269,10 @@ export const tooManyEntries = (who: string, limit: number): HarmonyError =>
   tooLargeCommit(`${who} at most ${limit} keys, including index entries and indexed words`)
 
 export const overLowerLimit = (): HarmonyError =>
-  tooManyEntries('a batch, or a write that is slow, keeps conflicting or exceeds a quota, has', batchOpsMax)
+  tooManyEntries(
+    'a batch, or a write that is slow, keeps conflicting, exceeds a quota, or uses begin or retries: 0, has',
+    batchOpsMax,
+  )
 
 /** The size of its data. */
 export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

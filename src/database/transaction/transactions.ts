@@ -44,8 +44,6 @@ const rareConflicts = 1 / 8
 
 interface RunOptions extends AttemptOptions {
   readonly retries: number
-  /** Index entries count towards the limit of writes. */
-  readonly isSmall?: boolean
 }
 
 /** A call of `transaction`, which lasts until an attempt commits or no other one may succeed. */
@@ -120,7 +118,7 @@ export class Transactions {
 
   begin(options: TransactionOptions | undefined): CoreTransaction {
     // Without another attempt, reads must be recorded from the start.
-    const run = { ...runOptions(options), isTracked: true }
+    const run = { ...runOptions(options), isTracked: true, isSmall: true }
     const tx = this.attempt(run, 0, this.deadlineMs(run), undefined)
     tx.inner = innerCall(this.core)
     return tx
@@ -162,7 +160,6 @@ export class Transactions {
     assert(call.tx === undefined, 'a transaction runs one attempt at a time')
     const tx = this.attempt(call.run, previous?.startOrder ?? 0, call.deadlineMs, moment)
     if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
-    if (call.run.isSmall) tx.writes.keepSmall()
     call.tx = tx
     tx.inner = call.inner
     const body = beginBody(this.core, call.fn, call.retries >= suspectAfter || call.ownConflicts !== undefined)
@@ -339,6 +336,7 @@ function checkedOptions(options: TransactionOptions): RunOptions {
     signal: signalOf(given),
     timeoutMs: timeoutOf(given),
     allowsForSize: given.timeoutMs === undefined,
+    isSmall: retries === 0,
   }
 }
 

@@ -305,6 +305,7 @@ export class Preview {
       await this.db.transaction(
         async tx => {
           own = tx as CoreTransaction
+          own.writes.allowLarge()
           record.begin(own.defaults)
           const run = () =>
             call.inContext(() => mutator(calledBy(tx, elsewhere?.who()), host.argumentOf(call, this.executions)))

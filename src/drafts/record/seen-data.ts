@@ -150,6 +150,7 @@ export class SeenData {
     const { db, core, host } = this
     let isOnStored: boolean | undefined
     const run = async (tx: CoreTransaction): Promise<void> => {
+      tx.writes.allowLarge()
       await call.inContext(() => call.codeIn(host.mutators)!(tx, host.argumentOf(call)))
       await tx.documentsWritten()
       isOnStored = await changesStored(tx, this.dataIn)

@@ -329,7 +329,7 @@ export class GuestWrites {
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
-    if (attempt.size === 'small') tx.writes.keepSmall()
+    if (attempt.size === 'any') tx.writes.allowLarge()
     attempt.contest.latest = { tx, phase: 'running' }
     const ran = await this.run(tx, first, ledger, attempt)
     attempt.contest.latest = { tx, phase: 'committing' }

@@ -55,6 +55,23 @@ test.each(['peer', 'member', 'guest'])('a %s writes them in a transaction, by qu
   expect(site.errors).toEqual([])
 })
 
+test('the preview of a large draft shows its effect', async () => {
+  let resume = (): void => {}
+  const delay = new Promise<void>(resolve => (resume = resolve))
+  const db = await open(
+    'guest',
+    rulesWith({ deleteBook: (tx: NotebookTransaction) => delay.then(() => deleteBook(tx)) }),
+  )
+  await fill(db, keys)
+  const [notes, books] = [db.collections.notes.live({}), db.collections.books.live({})]
+  for (const live of [notes, books]) live.subscribe(() => {})
+  await Promise.all([notes.ready, books.ready])
+  const committed = mutate(db)
+  await expect.poll(() => notes.current?.length, { timeout: 30_000 }).toBe(0)
+  resume()
+  await committed
+})
+
 test.each(['snapshot', 'read-committed'] as const)('the entries are no reads at the level %s', async isolation => {
   const db = await open('peer')
   await fill(db, keys)
@@ -68,12 +85,14 @@ test('one key above the cap is refused with advice, and leaves no part of its wr
   await db.collections.notes.delete(0)
   const refusal = { ...tooLarge, message: expect.stringMatching(/mark the parent.*atomic: false/) }
   await expect(db.collections.notes.insertMany(notesWith(commitKeysMax + 1))).rejects.toMatchObject(refusal)
-  const tx = await db.begin()
-  await tx.collections.notes.insertMany(notesWith(commitKeysMax - 3))
-  await expect(tx.collections.notes.insert({ id: -1, book: 'diary', body: 'one' })).rejects.toMatchObject(refusal)
-  await tx.collections.notes.insert({ id: -1, book: 'diary', body: '' })
-  expect(() => tx.put('more', 1)).toThrow('mark the parent')
-  await tx.rollback()
+  async function fillUp(tx: NotebookTransaction): Promise<void> {
+    await tx.collections.notes.insertMany(notesWith(commitKeysMax - 3))
+    await expect(tx.collections.notes.insert({ id: -1, book: 'diary', body: 'one' })).rejects.toMatchObject(refusal)
+    await tx.collections.notes.insert({ id: -1, book: 'diary', body: '' })
+    expect(() => tx.put('more', 1)).toThrow('mark the parent')
+    tx.abort()
+  }
+  await expect(db.transaction(fillUp)).rejects.toMatchObject({ code: 'ABORTED' })
 })
 
 test("a guest's write that leaves no room for the host's own rows is refused", async () => {

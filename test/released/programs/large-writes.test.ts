@@ -127,6 +127,16 @@ testProgram('0.7', "a peer's large write that keeps losing conflicts falls back"
   expect([await db.collections.books.count(), await db.collections.notes.count()]).toEqual([3, 12])
 })
 
+testProgram('0.7', 'a contended large write that cannot be retried falls back', async ({ harmony, site }) => {
+  const db = await site.peer<Notebooks>(harmony, 'laptop', app)
+  await fill(db, 12_000, 1000)
+  const archive = archiveWith(() => elsewhere(editNote, db))
+  expect(await db.transaction(archive, { retries: 0 })).toBe('marked')
+  const tx = await db.begin()
+  expect(await archive(tx)).toBe('marked')
+  await tx.commit()
+})
+
 testProgram('0.7', "a peer's large write that is too slow falls back", async ({ harmony, site }) => {
   const db = await site.peer<Notebooks>(harmony, 'laptop', app)
   await fill(db, 12_000, 1000)
