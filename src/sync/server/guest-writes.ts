@@ -306,6 +306,7 @@ export class GuestWrites {
 
   private async inTransaction<T>(timeoutMs: number, work: (tx: CoreTransaction) => Promise<T>): Promise<T> {
     const tx = (await outsideScope(() => this.host.db.begin({ timeoutMs }))) as unknown as CoreTransaction
+    tx.writes.allowLarge()
     try {
       // A schema that never returns must not keep its place among the writes of all guests.
       const late = new Promise<never>((_, reject) => tx.whenEnded(why => why.code === 'TIMEOUT' && reject(why)))
@@ -329,7 +330,7 @@ export class GuestWrites {
     const ledger = await this.ledgerOf(tx, first)
     const earlier = await ledger.earlier(first)
     if (earlier !== undefined) return [earlier]
-    if (attempt.size === 'any') tx.writes.allowLarge()
+    if (attempt.size === 'small') tx.writes.keepSmall()
     attempt.contest.latest = { tx, phase: 'running' }
     const ran = await this.run(tx, first, ledger, attempt)
     attempt.contest.latest = { tx, phase: 'committing' }

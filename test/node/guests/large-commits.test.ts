@@ -55,6 +55,17 @@ test.each(['peer', 'member', 'guest'])('a %s writes them in a transaction, by qu
   expect(site.errors).toEqual([])
 })
 
+test("a guest's large draft commits behind small ones", async () => {
+  const small = ({ collections }: NotebookTransaction) => collections.books.put({ id: 'other' })
+  const mutators = { deleteBook, small }
+  const listener = await site.listen()
+  await (await site.host(current, 'host', { rules: rulesWith(mutators) }, listener)).rooms.create('home')
+  const db = await site.user<Notebooks>(current, 'guest', listener, { ...app, mutators })
+  await fill(db, keys)
+  await Promise.all(['small', 'small', 'small', 'deleteBook'].map(name => mutate(db, name)))
+  expect(await found(db)).toBe(0)
+})
+
 test('the preview of a large draft shows its effect', async () => {
   let resume = (): void => {}
   const delay = new Promise<void>(resolve => (resume = resolve))
