@@ -16,6 +16,9 @@ export const textOf = (page: string): string => readFileSync(`${root}docs/tutori
 /** Without these, npm would look for updates, and download a program that it does not find. */
 const variables = { npm_config_offline: 'true', npm_config_update_notifier: 'false', FORCE_COLOR: '0' }
 
+const withPorts = (file: string, signaling: number | undefined): string =>
+  file.replace(':8787/', `:${signaling}/`).replace('.listen(3000,', '.listen(0,')
+
 export interface Terminal extends Started {
   kill(): Promise<void>
 }
@@ -34,16 +37,17 @@ export class Tutorial {
 
   /**
    * Writes the files of a numbered step, and runs its commands.
+   * @param port Replaces that of the signalling server in the files.
    * @returns The commands that do not end by themselves, for `serve` or `start`.
    */
-  follow(page: string, step: number): string[] {
+  follow(page: string, step: number, port = this.port): string[] {
     const section = textOf(page)
       .split(/^## /m)
       .find(text => text.startsWith(`${step}. `))
     assert(section, `${page} has no step ${step}`)
     const lasting: string[] = []
     for (const block of examplesIn(page, section)) {
-      if (block.kind !== 'sh tutorial') this.write(pathOf(block), block.text.replace(':8787/', `:${this.port}/`))
+      if (block.kind !== 'sh tutorial') this.write(pathOf(block), withPorts(block.text, port))
       else
         for (const command of block.text.split('\n')) {
           if (/--port |^node \w+\.js/.test(command)) lasting.push(command)

@@ -1,46 +1,8 @@
-/**
- * Follows the pages of docs/tutorials/, and checks each "you should see". With `SCREENSHOTS=1`, it
- * also replaces their pictures.
- */
+/** Follows the pages of docs/tutorials/, and checks each "you should see". */
 import { randomBytes } from 'node:crypto'
-import { join } from 'node:path'
-import { type BrowserContext, test as base, expect, type Page } from '@playwright/test'
-import { root } from '../examples/markdown.ts'
-import { type Line, packInto, qualityOf } from './app.ts'
-import { type Terminal, Tutorial, textOf } from './tutorial.ts'
-
-interface ForTest {
-  readonly tutorial: Tutorial
-  /** All devices share it. */
-  readonly line: Line
-  /** An empty tab in a new profile. Its address `/` stays the same when the server restarts. */
-  readonly newDevice: () => Promise<Page>
-}
-
-const test = base.extend<ForTest, { readonly tarball: string }>({
-  // biome-ignore lint/correctness/noEmptyPattern: Playwright demands a pattern
-  tarball: [({}, use, { project }) => use(packInto(join(project.outputDir, 'package'))), { scope: 'worker' }],
-  tutorial: async ({ tarball }, use) => {
-    const tutorial = new Tutorial(tarball)
-    await use(tutorial)
-    await tutorial.dispose()
-  },
-  line: async ({ tutorial }, use) => {
-    const line = await qualityOf(tutorial)
-    await use(line)
-    line.stop()
-  },
-  newDevice: async ({ browser, line }, use) => {
-    const contexts: BrowserContext[] = []
-    await use(async () => {
-      const context = await browser.newContext({ baseURL: line.url, viewport: { width: 416, height: 600 } })
-      contexts.push(context)
-      context.setDefaultTimeout(90_000)
-      return context.newPage()
-    })
-    for (const context of contexts) await context.close()
-  },
-})
+import { expect, type Page } from '@playwright/test'
+import { type Terminal, type Tutorial, textOf } from './tutorial.ts'
+import { screenshot, test } from './tutorial-fixtures.ts'
 
 const row = (page: Page, name: string) => page.getByRole('listitem').filter({ hasText: name })
 const box = (page: Page, name: string) => row(page, name).getByRole('checkbox')
@@ -73,13 +35,6 @@ async function inSecondTab(page: Page, check: (tab: Page) => Promise<void>): Pro
 async function stopVite(tutorial: Tutorial, ...pages: readonly Page[]): Promise<void> {
   for (const page of pages) await page.goto('about:blank')
   await tutorial.stop()
-}
-
-async function screenshot(page: Page, name: string): Promise<void> {
-  if (process.env.SCREENSHOTS !== '1') return
-  await page.mouse.move(0, 0)
-  const style = 'body { outline: 1px solid #ccc; outline-offset: -1px }'
-  await page.locator('body').screenshot({ path: `${root}docs/tutorials/images/${name}.png`, style })
 }
 
 test('the first tutorial is short, and shows rows early @once', () => {
