@@ -39,7 +39,7 @@ export async function serveProgram(program: string): Promise<ProgramSite & { rea
     return ['text/javascript', await readFile(`${root}${path.slice(1)}`)]
   }
   const server = http.createServer((request, response) => {
-    answer(request.url ?? '/').then(
+    answer(request.url?.split('?', 1)[0] ?? '/').then(
       ([type, body]) => response.writeHead(200, { 'content-type': `${type}; charset=utf-8` }).end(body),
       (error: Error) => response.writeHead(404).end(error.message),
     )

@@ -7,6 +7,7 @@
  *   tsx page     React components that build on that program; they run with it in a browser
  *   ts tab       on a page in a browser
  *   ts tabs      on two pages of one browser at once
+ *   ts browsers  in several browsers, of which the later ones open the address that the first shows
  *   ts guest     in Node, as a guest of the host that the page's first `sh serves` block starts
  *   ts file      a file in the directory of the page's `sh serves`; its first line has the name
  *   sh           in a directory of its own, with `npx harmonydb`
@@ -16,7 +17,7 @@
  *   js recipe    a file of the app under its heading; also `jsx`, `ts`, `tsx`, `svelte`, `html`
  *   sh recipe    installs, builds and serves that app
  *   ts tutorial  a file of the reader's project; also `tsx`, `js`, `jsonc` and `html`
- *   sh tutorial  commands in that project, which test/apps/tutorials.spec.ts follows step by step;
+ *   sh tutorial  commands in that project, which the tests in test/apps follow step by step;
  *                test/node/examples/guide-servers.test.ts follows those of its guide
  *
  * A comment behind a `console.log(…)` is what it prints.
@@ -37,7 +38,7 @@ export interface Example {
 }
 
 const kinds = new Set([
-  ...['ts', 'ts tab', 'ts tabs', 'ts guest', 'ts file', 'tsx'],
+  ...['ts', 'ts tab', 'ts tabs', 'ts browsers', 'ts guest', 'ts file', 'tsx'],
   ...['sh', 'sh serves', 'sh beside'],
   ...['ts page', 'tsx page'],
   ...['js recipe', 'jsx recipe', 'ts recipe', 'tsx recipe', 'svelte recipe', 'html recipe', 'sh recipe'],

@@ -56,7 +56,7 @@ function problemsOf(project: string, files: readonly (Example & { path: string }
 
 export function testManual(manual: Manual): void {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-examples-')))
-  const programs = examplesOf(manual, 'ts', 'ts page', 'ts tab', 'ts tabs', 'ts guest', 'ts file').map(
+  const programs = examplesOf(manual, 'ts', 'ts page', 'ts tab', 'ts tabs', 'ts browsers', 'ts guest', 'ts file').map(
     (example, at) => ({
       ...example,
       at,

@@ -35,7 +35,7 @@ for (const example of readExamples('ts tab', 'ts tabs')) {
       const printed = await runInAll(tabs, url)
       for (const lines of printed) expect(missing(promised(text), lines), lines.join('\n')).toEqual([])
       if (!place.startsWith('README.md')) return
-      // The first example of all: one tab gets the seat, and keeps it however often this is run.
+      // One tab gets the seat, and keeps it however often this is run.
       expect(printed.flat().sort()).toEqual(['the seat is taken', 'the seat is yours'])
       expect((await runInAll(tabs, url)).flat()).toEqual(['the seat is taken', 'the seat is taken'])
     } finally {
