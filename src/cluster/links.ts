@@ -62,8 +62,8 @@ export interface LinksHost {
   onMessage(from: PeerId, message: PeerMessage): void
   /** A link opened or closed, or a linked peer sent a new advert. */
   onChange(linked: PeerId | undefined): void
-  /** A link has moved to another medium. */
-  onMoved(): void
+  /** Only the status has changed: a link has another medium, or signalling is down or back. */
+  onStatus(): void
   /** @param isStranger See `MeshEvents`. */
   onRefused(error: HarmonyError, isStranger: boolean): void
   onEvent(event: PeerEvent): void
@@ -182,7 +182,8 @@ export class Links {
         const message = `the connection that was adopted gave no link (${reason}): to try again, make a new one`
         onEvent({ type: 'link', peer, up: undefined, message })
       },
-      onMoved: () => this.host.onMoved(),
+      onMoved: () => this.host.onStatus(),
+      onOutage: () => this.host.onStatus(),
       onRendezvous: (state, message, server) => {
         troubles.onRendezvous(state, message, server)
         onEvent({ type: 'rendezvous', state, message })
@@ -260,8 +261,14 @@ export class Links {
    * way says first that it is a newcomer.
    */
   get hasRival(): boolean {
+    return this.rivals.length > 0
+  }
+
+  /** The clusters for which `hasRival` holds. */
+  get rivals(): readonly ClusterId[] {
     const own = this.host.cluster()
-    return [...this.latest.values()].some(said => said.standing === 'member' && said.hasData && said.cluster !== own)
+    const isRival = (said: Advert): boolean => said.standing === 'member' && said.hasData && said.cluster !== own
+    return [...this.latest.values()].filter(isRival).map(({ cluster }) => cluster)
   }
 
   /** What a peer last said about itself; undefined if this one has never been linked to it. */
@@ -318,6 +325,9 @@ export class Links {
   }
   reachable(): boolean {
     return this.mesh?.reachable() ?? false
+  }
+  isSignallingDown(): boolean {
+    return this.mesh?.isSignallingDown?.() === true
   }
   /** By `partition`. */
   isCut(): boolean {

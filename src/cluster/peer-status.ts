@@ -1,15 +1,31 @@
 /**
  * What a peer counts for its status: frames, and over all of its groups pending requests, locks and
- * prepared transactions.
+ * prepared transactions. Also whether its room holds a second database.
  */
-import type { PeerId } from '../base/ids.ts'
+import type { ClusterId, PeerId } from '../base/ids.ts'
 import type { Configuration, RaftStatus } from '../raft/types.ts'
 import type { Group } from './group.ts'
+import { roomPhaseIn, type State } from './life/machine.ts'
 import type { Links } from './links.ts'
 import type { PeerStatus, PeerSummary } from './peer-types.ts'
 import type { Directory } from './spaces/space-list.ts'
 import type { Spaces } from './spaces/spaces.ts'
 import { type About, essentialVoters, serversOf } from './voters/voting.ts'
+import type { WitnessClient } from './witness/client.ts'
+
+/**
+ * The life machine has reported a conflict with a cluster that has not given way since. A rival
+ * alone is no conflict: an empty peer joins it, and a witness makes the devices of one follow.
+ */
+export function isInConflict(
+  { phase }: State,
+  { cluster, links, witness }: { cluster: ClusterId; links: Links; witness: WitnessClient },
+): boolean {
+  const reported = roomPhaseIn(phase)?.visit.reported
+  if (reported === undefined || reported.length === 0 || !links.open) return false
+  const rivals = [...links.rivals, witness.view?.log?.cluster]
+  return rivals.some(other => other !== undefined && other !== cluster && reported.includes(other))
+}
 
 function votesOf(links: Links, configuration: Configuration): Pick<PeerStatus, 'servers' | 'essential'> {
   const about: About = id => links.about(id)

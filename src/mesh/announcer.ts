@@ -40,6 +40,8 @@ export interface AnnouncerOptions {
   /** Undefined: this peer takes no pipes, and opens none. */
   readonly onPipe: ((way: number, from: PeerId, pipe: KeyedPipe) => void) | undefined
   onState(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
+  /** `isDown` has changed. */
+  onOutage(): void
 }
 
 interface RendezvousState {
@@ -52,6 +54,8 @@ interface RendezvousState {
   nextMs: number
   readonly budget: Budget
 }
+
+const isRemote = ({ host }: RendezvousState): boolean => host.isLocal !== true
 
 export class Announcer {
   private readonly options: AnnouncerOptions
@@ -79,6 +83,11 @@ export class Announcer {
     return isLate || this.places.every(({ past }) => past !== 'none')
   }
 
+  /** There are servers, and the latest attempt at each has failed. Tabs need none to meet. */
+  get isDown(): boolean {
+    return this.places.some(isRemote) && this.places.every(one => !isRemote(one) || (!one.open && one.past !== 'none'))
+  }
+
   start(rendezvous: readonly Rendezvous[]): void {
     const { room, self, clock, onState } = this.options
     for (const [way, host] of rendezvous.entries()) {
@@ -99,6 +108,7 @@ export class Announcer {
         onPipe: this.options.onPipe && ((from, pipe) => this.receivePipe(way, place, from, pipe)),
         onState: (state, reason, server) => {
           if (this.closed) return
+          const wasDown = this.isDown
           place.open = state === 'open'
           if (place.past !== 'opened') place.past = place.open ? 'opened' : 'failed'
           place.said = 0
@@ -108,6 +118,7 @@ export class Announcer {
           const news = `${state}: ${reason}`
           if (news !== this.reportedState) onState(state, reason, server)
           this.reportedState = news
+          if (this.isDown !== wasDown) this.options.onOutage()
         },
       })
       if (place.open && place.said === 0) this.speak(place)

@@ -305,6 +305,8 @@ export class Link {
    */
   close(reason: string, farewell = false): void {
     if (farewell && this.isLinked && !this.host.isCut()) {
+      // The other side remembers the last advert after the link has ended.
+      if (this.advertDue) this.queueDue()
       this.outbox.control('bye', encodeBye(reason))
       this.outbox.flush()
     }

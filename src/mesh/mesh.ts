@@ -127,6 +127,7 @@ class RunningMesh implements Mesh, LinkHost {
       onSignal: (way, from, signal) => this.dialer.onSignal(way, from, signal),
       onPipe: options.isDirectOnly === true ? undefined : (way, from, pipe) => this.dialer.onPipe(way, from, pipe),
       onState: (state, reason, server) => events.onRendezvous(state, reason, server),
+      onOutage: () => events.onOutage?.(),
     })
     this.pipes = new Pipes({
       self: this.self,
@@ -247,6 +248,10 @@ class RunningMesh implements Mesh, LinkHost {
 
   reachable(): boolean {
     return this.options.rendezvous.length === 0 || this.announcer.hasOpened
+  }
+
+  isSignallingDown(): boolean {
+    return this.announcer.isDown
   }
 
   advertise(advert: Advert): void {

@@ -113,6 +113,8 @@ export interface MeshEvents {
   /** `LinkInfo.medium` of this peer has changed. */
   onMoved?(peer: PeerId): void
   onRendezvous(state: 'open' | 'down', reason: string, server?: RendezvousServer): void
+  /** `Mesh.isSignallingDown` has changed. */
+  onOutage?(): void
 }
 
 /** A peer that announces itself where members meet, and to which there is no link. */
@@ -240,6 +242,8 @@ export interface Mesh {
   unreached(): readonly PeerId[]
   /** See `Announcer.hasOpened`. Also true if there is no rendezvous. */
   reachable(): boolean
+  /** See `Announcer.isDown`. */
+  isSignallingDown?(): boolean
   advertise(advert: Advert): void
   /** From now on, refuses peers that only speak older protocol versions. */
   require(version: number): void

@@ -13,17 +13,17 @@ export interface ServedControl {
   close(): void
 }
 
-export async function serveControl(core: Core, idleMs?: number): Promise<ServedControl> {
+export async function serveControl(core: Core, idleMs?: number, token = 'token'): Promise<ServedControl> {
   const server = http.createServer().listen(0, '127.0.0.1')
   const sockets: Socket[] = []
   server.on('connection', socket => sockets.push(socket))
   await once(server, 'listening')
-  const control = attachControl(server, 'token', () => ({ core }), idleMs)
+  const control = attachControl(server, token, () => ({ core }), idleMs)
   const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}/control`
   return {
     url,
     sockets,
-    connect: async () => (await connectControl({ url, token: 'token' }))!,
+    connect: async () => (await connectControl({ url, token }))!,
     close() {
       control.close()
       server.close()

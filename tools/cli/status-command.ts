@@ -23,6 +23,9 @@ const witnessMeanings = {
 const mergeMeaning =
   'the data of this peer are set aside for a switch or a merge, and are not counted below. The app goes on with it; "harmonydb backup --consistency local" saves them'
 
+const outageMeaning = 'no signalling server is open, so other devices cannot find this peer'
+const conflictMeaning = "the room holds a second database, which does not get this one's writes"
+
 export async function status(options: CommonOptions, output: Output): Promise<void> {
   if (options.room === undefined && options.dir !== undefined && isOfHost(options.dir))
     return statusOfHost(resolve(options.dir), options, output)
@@ -48,6 +51,8 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
       `level      ${cluster.level}`,
       `health     ${cluster.health}, leader ${cluster.leader ?? 'none'}, term ${cluster.term}`,
       ...(cluster.merge === undefined ? [] : [`merge      ${cluster.merge}: ${mergeMeaning}`]),
+      ...(cluster.signalingDown ? [`signaling  down: ${outageMeaning}`] : []),
+      ...(cluster.roomConflict ? [`conflict   ${conflictMeaning}`] : []),
       ...(reason === undefined ? [] : [`reason     ${reason}`]),
       ...(cluster.waitingFor ?? []).map(
         ({ id, lastSeenMs }) => `waits for  ${nameOf(id)}, not seen since ${new Date(lastSeenMs).toISOString()}`,

@@ -66,6 +66,8 @@ function factsOf({ status, storage, members }: Answer<'room'>, isGuest: boolean)
     return {
       Room: room,
       Witness: status.witness,
+      Signalling: status.signalingDown ? 'down' : undefined,
+      Conflict: status.roomConflict ? 'the room holds a second database' : undefined,
       'Waiting for': missing?.join('; ') || undefined,
       Level: level === undefined ? undefined : `${level} (format version)`,
       Applied: formatCount(status.appliedIndex),

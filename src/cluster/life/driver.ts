@@ -220,12 +220,15 @@ export class Life {
       case 'report':
         if (effect.as === 'paused') return options.onPaused?.(effect.error)
         options.onEvent({ type: 'error', error: effect.error })
-        if (effect.as !== 'stopped') return
+        // The status shows a conflict that was reported.
+        if (effect.as !== 'stopped') return peer.changed()
         this.tellWaiting(false)
         return options.onStopped?.(effect.error)
       case 'openLinks':
         return peer.openLinks(effect.options, standingIn(this.state.phase)!)
       case 'closeLinks':
+        // Otherwise the other cluster would go on counting a peer that has left as its rival.
+        if (peer.hasRival && this.state.callers.some(({ type }) => type === 'leave')) peer.advertise('newcomer')
         return peer.closeLinks()
       case 'lockFounding':
         return this.lockFounding(effect.room)

@@ -95,7 +95,7 @@ export async function diagnoseAsVisitor(
   const cluster = clusterId(hexEncode(randomBytes(platform.random, 16)))
   const identity = makeIdentity(randomBytes(platform.random, 32))
   const ignore = (): void => {}
-  const events = { onMessage: ignore, onChange: ignore, onMoved: ignore, onRefused: ignore, onEvent: ignore }
+  const events = { onMessage: ignore, onChange: ignore, onStatus: ignore, onRefused: ignore, onEvent: ignore }
   const links = new Links({ platform, identity, cluster: () => cluster, levelFor: () => firstReleaseLevel, ...events })
   const { room, secret } = join
   links.start(
