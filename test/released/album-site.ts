@@ -4,6 +4,7 @@
  */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
+import type * as node from '../../platform/node/entry.ts'
 import type { TcpProxy } from '../support/tcp-proxy.ts'
 import { type Album, album, albumRules, firstNotes, type Operators } from './album.ts'
 import type { Build } from './app.ts'
@@ -11,9 +12,9 @@ import { Site, storedPorts, untilWitnessIs, type WitnessBuild } from './board-si
 import type { HostBuild } from './builds.ts'
 import type { MarketBuild } from './market.ts'
 
-export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators' | 'passages' | 'steps'
+export type AlbumFixture = 'moves' | 'uploads' | 'imports' | 'operators' | 'passages' | 'steps' | 'texts'
 
-type AlbumBuild = Build & HostBuild & WitnessBuild & Operators & MarketBuild
+type AlbumBuild = Build & HostBuild & WitnessBuild & Operators & MarketBuild & Pick<typeof node, 'editText'>
 
 export class AlbumSite extends Site {
   readonly build: AlbumBuild

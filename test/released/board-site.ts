@@ -34,6 +34,7 @@ export const storedPorts = {
   operators: 21_308,
   passages: 21_309,
   steps: 21_310,
+  texts: 21_311,
 }
 
 export interface Listener {

@@ -23,6 +23,8 @@
  *   operators.br   its waiting drafts with operators (`make-operators.ts`)
  *   passages.br    its drafts with authors, and its devices between two rooms (`make-passages.ts`)
  *   steps.br       upserts, declared steps and the strict host of `market.ts` (`make-steps.ts`)
+ *   texts.br       waiting drafts of `album.ts` that use `editText` (`make-texts.ts`)
+ *   servers.br     three declared servers, also with a vacant vote (`make-servers.ts`)
  *   manual.br      the pages of the manual, with their samples and promises
  *   package.br     the code for Node, without comments and indentation
  *   bindings.br    the same for React and Vue
@@ -83,6 +85,8 @@ async function makeAll() {
     operators: async folder => writeAlbum('operators', (await import('./make-operators.ts')).makeOperators, folder),
     passages: async folder => writeAlbum('passages', (await import('./make-passages.ts')).makePassages, folder),
     steps: async folder => writeAlbum('steps', (await import('./make-steps.ts')).makeSteps, folder),
+    texts: async folder => writeAlbum('texts', (await import('./make-texts.ts')).makeTexts, folder),
+    servers: writeServers,
     manual: writeManual,
     'indexeddb-tabs': writeTabs,
     bindings: async () => writeFixture(join(target, 'bindings'), await codeIn('bindings')),
@@ -135,6 +139,11 @@ async function writeWitness(folder) {
 async function writeShop(folder) {
   const { makeShop } = await import('./make-shop.ts')
   writeFixture(join(target, 'shop'), await makeShop({ open, createHost }, folder))
+}
+
+async function writeServers(folder) {
+  const { makeServers } = await import('./make-servers.ts')
+  writeFixture(join(target, 'servers'), await makeServers(released, folder))
 }
 
 async function writeAlbum(name, make, folder) {

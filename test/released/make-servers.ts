@@ -1,0 +1,75 @@
+/**
+ * Lets a released build write a room of three declared servers, `a`, `b` and `c`. Each folder has
+ * their stores at another moment:
+ *
+ *   killed   their files while all three run, as a kill leaves them
+ *   closed   `c` has closed first, and lacks the last commit
+ *   vacant   `c` has left the room, so its vote is vacant; `a` and `b` have closed
+ */
+import { cpSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Database } from '../../platform/node/entry.ts'
+import { type Build, room } from './app.ts'
+import { until } from './board-content.ts'
+import { Site } from './board-site.ts'
+import { type Files, filesIn } from './fixture.ts'
+
+export interface StoredServers {
+  readonly files: Files
+  readonly clusterId: string | undefined
+}
+
+/** Starts servers with one build. A server does not store its signalling address, so any port does. */
+export class ServerSite extends Site {
+  private readonly build: Build
+  private signaling: Promise<string> | undefined
+
+  constructor(build: Build, folder: string) {
+    super(folder)
+    this.build = build
+  }
+
+  async start(name: string): Promise<Database> {
+    this.signaling ??= this.listen().then(listener => this.signal(listener))
+    const cluster = { ...room, signaling: await this.signaling, servers: 3 }
+    const withoutApp = { collections: undefined, mutators: undefined, jobs: undefined, actions: undefined }
+    return this.peer<Database>(this.build, name, { ...withoutApp, cluster })
+  }
+
+  async startReady(...names: string[]): Promise<Database[]> {
+    const servers = await Promise.all(names.map(name => this.start(name)))
+    await untilReady(...servers)
+    return servers
+  }
+}
+
+export const untilReady = (...servers: Database[]): Promise<void> =>
+  until('the servers are ready', () => servers.every(db => db.cluster.status().health === 'ok'))
+
+export async function makeServers(build: Build, folder: string): Promise<StoredServers> {
+  const site = new ServerSite(build, join(folder, 'vacant'))
+  const copyTo = (moment: string) => cpSync(site.folder, join(folder, moment), { recursive: true })
+  const clusterId = await makeRoom(site, copyTo).finally(() => site.close())
+  rmSync(join(site.folder, 'c'), { recursive: true })
+  return { files: filesIn(folder), clusterId }
+}
+
+async function makeRoom(site: ServerSite, copyTo: (moment: string) => void): Promise<string | undefined> {
+  const [a, b, c] = (await site.startReady('a', 'b', 'c')) as [Database, Database, Database]
+  const { clusterId } = a.cluster.status()
+  await a.put('sold', 1)
+  await b.space('hall').put('seat', 'ada')
+  for (const db of [a, b, c]) await db.space('hall').get('seat')
+  await untilReady(a, b, c)
+  copyTo('killed')
+
+  await c.close()
+  await a.put('sold', 2)
+  await b.close()
+  await a.close()
+  copyTo('closed')
+
+  const [, , leaving] = await site.startReady('a', 'b', 'c')
+  await leaving!.cluster.leave()
+  return clusterId
+}
