@@ -7,7 +7,7 @@ import { isRecord, type Path, withValueAt } from '../../src/collections/format/v
 import { editText, patch } from '../../src/collections/operators.ts'
 import { definitionsOf } from '../../src/collections/schema/definitions.ts'
 import { decodeDraft, passedArgument } from '../../src/database/draft-format/decode.ts'
-import { encodeDraft, withDependencies } from '../../src/database/draft-format/encode.ts'
+import { encodeDraft, withDependencies, withTexts } from '../../src/database/draft-format/encode.ts'
 import { formatTags, noNotes, textsOf } from '../../src/database/draft-format/types.ts'
 import { decodeArgument, encodeArgument } from '../../src/drafts/format/arguments.ts'
 import { parseBuiltIn } from '../../src/drafts/format/built-in.ts'
@@ -17,14 +17,15 @@ import { collectionsOf, upgrades } from '../golden/drafts/play.ts'
 
 const samples = goldenArguments().map(one => ({ ...one, write: parseBuiltIn(one.mutator)!.write }))
 
-test('a stored argument of 0.7 is decoded without a loss', () => {
-  const stored = samples.filter(({ release, title }) => release === '0.7' && title in cases)
+test.each(['0.7', '0.8'])('a stored argument of %s is decoded without a loss', by => {
+  const stored = samples.filter(({ release, title }) => release === by && title in cases)
   expect(stored.length).toBeGreaterThan(20)
   for (const { title, write, bytes } of stored) {
     const draft = decodeDraft(write, decodeArgument(bytes))
     if (draft.kind === 'malformed') throw new Error(`${title} is malformed`)
     const again = draft.creators?.length ? withDependencies(encodeDraft(draft), draft) : encodeDraft(draft)
-    expect(encodeArgument(again), title).toEqual(bytes)
+    const continued = textsOf(draft).filter(({ after }) => after !== undefined)
+    expect(encodeArgument(withTexts(again, continued)), title).toEqual(bytes)
   }
 })
 

@@ -19,7 +19,7 @@ export interface StoredServers {
   readonly clusterId: string | undefined
 }
 
-/** Starts servers with one build. A server does not store its signalling address, so any port does. */
+/** Starts servers with one build. They store no signalling address, so any free port will do. */
 export class ServerSite extends Site {
   private readonly build: Build
   private signaling: Promise<string> | undefined

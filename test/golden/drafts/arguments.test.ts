@@ -14,18 +14,18 @@ async function loadAll(build: Build): Promise<void> {
   await build.collectionLayer(collectionsOf(undefined, upgrades['a rename by a step']) as never).load?.(true)
 }
 
-const released = await releasedBuild('0.7', loadAll)
+const released = { '0.7': await releasedBuild('0.7', loadAll), '0.8': await releasedBuild('0.8', loadAll) }
 await loadAll(thisBuild)
 
 const golden = goldenDrafts()
 const draftsOf = (release: string, title: string) =>
   golden.filter(one => one.release === release && one.title === title)
 
-test.each(casesOf('0.7'))('this build writes the bytes of 0.7: %s', async (title, one) => {
-  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf('0.7', title)))
+test.each(casesOf('0.8'))('this build writes the bytes of 0.8: %s', async (title, one) => {
+  expect(withNumberedIds(await writtenBy(thisBuild, one))).toEqual(withNumberedIds(draftsOf('0.8', title)))
 })
 
-const releases = ['0.3', '0.4', '0.5', '0.6', '0.7']
+const releases = ['0.3', '0.4', '0.5', '0.6', '0.7', '0.8']
 
 /** The cases whose bytes no earlier release has written. The others would only repeat a run. */
 function newTitlesOf(release: string): string[] {
@@ -40,17 +40,20 @@ const isRefused = (release: string, title: string): boolean =>
   title === 'value that the stored variant refuses' || (release === '0.3' && title === 'undeclared field')
 
 describe.each(releases)('the arguments of %s', release => {
+  // 0.7 cannot run `editText`.
+  const model = release === '0.8' ? release : '0.7'
+
   test('are recorded for each case', () => {
     for (const [title, { writes }] of casesOf(release))
       expect(draftsOf(release, title), title).toHaveLength(writes.length)
   })
 
-  test.each(Object.entries(upgrades))('show and store what they do in 0.7, with %s', async (_, upgrade) => {
+  test.each(Object.entries(upgrades))(`show and store what they do in ${model}, with %s`, async (_, upgrade) => {
     for (const title of newTitlesOf(release)) {
       const drafts = draftsOf(release, title)
       const outcomeIn = (build: Build) => outcomeOf(build, cases[title] ?? { writes: [] }, drafts, upgrade)
       const outcome = await outcomeIn(thisBuild)
-      expect(outcome, title).toEqual(await outcomeIn(released))
+      expect(outcome, title).toEqual(await outcomeIn(released[model]))
       expect(outcome.args, title).toHaveLength(drafts.length)
       if (upgrade === undefined)
         expect(

@@ -2,7 +2,7 @@
  * The writes behind `arguments.txt`. A recorded case never changes, and neither does its schema.
  */
 import { z } from 'zod'
-import { arrayRemove, arrayUnion, increment, patch } from '../../../src/index.ts'
+import { arrayRemove, arrayUnion, editText, increment, patch } from '../../../src/index.ts'
 import type { Fields } from '../../simulation/laws/model/values.ts'
 import type { Handle } from '../../simulation/laws/paths.ts'
 
@@ -98,6 +98,16 @@ export const cases: Readonly<Record<string, Case>> = {
   'operator in a patch': { since: '0.5', writes: [put, update({ place: patch({ visits: increment(1) }) })] },
   'upsert of a new document': { since: '0.7', writes: [call('upsert', 'd1', { title: ' Swim ' })] },
   'upsert with an operator': { since: '0.7', writes: [call('upsert', 'd0', { title: 'Walk', likes: increment(1) })] },
+  editText: { since: '0.8', writes: [update({ title: editText('Hike', 'Long hike') })] },
+  'editText of a pending text': {
+    since: '0.8',
+    writes: [update({ title: editText('Hike', 'Hike up') }), update({ title: editText('Hike up', 'Hike far up ') })],
+  },
+  'editText in a patch': {
+    since: '0.8',
+    writes: [put, update({ place: patch({ city: editText('Bern', 'Old Bern') }) })],
+  },
+  'upsert with editText': { since: '0.8', writes: [call('upsert', 'd0', { title: editText('Hike', 'Hike up') })] },
 }
 
 export const casesOf = (release: string): [string, Case][] =>
