@@ -26,7 +26,9 @@ import {
   isVoter,
   isWitnessed,
   leaveJoint,
+  membersOf,
   nextConfiguration,
+  votesAlone,
 } from './configuration.ts'
 import { isDrawn } from './drawn-terms.ts'
 import { entryBytes } from './log.ts'
@@ -65,7 +67,7 @@ export function becomeLeader(state: State): void {
 export function tickLeader(state: State): void {
   if (tickQuiescence(state)) return
   hearFollowerBytes(state)
-  if (!state.peers.hasActiveMajority(state.now)) {
+  if (!state.peers.hasActiveMajority(state.now) && !takeVoteBack(state)) {
     // CheckQuorum: the others may have elected a new leader by now.
     becomeFollower(state, state.term, undefined)
     return
@@ -145,12 +147,39 @@ export function proposeConfiguration(state: State, change: ConfigurationChange):
   if (state.transferee !== undefined) return { ok: false, reason: 'transferring' }
   // Without the first condition, two leaders could commit changes with majorities that do not
   // overlap (the bug of single-server changes).
-  if (!knowsCommit(state) || changePending(state)) return { ok: false, reason: 'pending' }
+  const mustWait = !knowsCommit(state) || (changePending(state) && !undoesPromotion(state, change))
+  if (mustWait) return { ok: false, reason: 'pending' }
   const next = nextConfiguration(state.configurations.current, change)
   if (next === undefined) return { ok: false, reason: 'invalid' }
   const entry = appendConfiguration(state, next)
   advanceCommit(state)
   return accepted(entry)
+}
+
+/**
+ * The one exception to "one change at a time": the leader was the only voter, has promoted a second
+ * one, and now takes that vote back. If the second voter is gone, the promotion can never commit.
+ *
+ * The rule exists because, two changes apart, there can be majorities without a common peer. Here
+ * the voters are {L}, then {L, F}, then {L} again. Any peer acts on one of these three, or on an
+ * older configuration that the committed {L} has already ruled out. Every majority of all three
+ * contains L, so no peer is elected, and no entry is committed, without L. That does not hold if
+ * the committed voters are {L, F, G}: F and G could elect a leader while L commits alone.
+ */
+function undoesPromotion({ id, configurations }: State, { voters }: ConfigurationChange): boolean {
+  const { lastCommitted, current } = configurations
+  const isPair = current.voters.length === 2 && !isJoint(current)
+  return votesAlone(lastCommitted, id) && isPair && voters.length === 1 && voters[0] === id
+}
+
+/**
+ * The voter that is being promoted does not answer. If the leader stepped down now, it would need
+ * that voter to be elected again. So it undoes the promotion while it still can.
+ */
+function takeVoteBack(state: State): boolean {
+  const { id, configurations } = state
+  const learners = membersOf(configurations.current).filter(member => member !== id)
+  return changePending(state) && proposeConfiguration(state, { voters: [id], learners }).ok
 }
 
 /** A configuration takes effect when its entry is appended, not when it is committed. */

@@ -8,9 +8,9 @@ import type { NamedMutation } from './mutations.ts'
 export const seedsMax = 500
 
 export async function inConsensus(mutation: NamedMutation): ReturnType<typeof firstBroken> {
-  const { runNetwork } = (await import(await bundle('test/unit/raft/network-run.ts', mutation))) as typeof Network
+  const runs = (await import(await bundle('test/unit/raft/network-run.ts', mutation))) as typeof Network
   const run = (seed: number): string[] => {
-    runNetwork(seed)
+    runs[mutation.inModel ?? 'runNetwork'](seed)
     return []
   }
   return firstBroken(seedsMax, run, mutation.seed)

@@ -14,6 +14,8 @@ export interface NamedMutation extends Mutation {
    * of the sources, and then takes longer: `DEEP=1` prints it.
    */
   readonly seed?: number
+  /** The run of `network-run.ts` that finds it, if that is not the usual one. */
+  readonly inModel?: 'runHandOvers'
 }
 
 interface TestedMutation extends NamedMutation {
@@ -195,6 +197,12 @@ export const ofConsensus: readonly NamedMutation[] = [
     file: 'src/raft/follower.ts',
     edits: [['if (log.matches(base.index, base.term)) commitThrough', 'if (log.last >= base.index) commitThrough']],
   },
+  {
+    name: 'a leader that was not the only voter takes all votes over a pending change',
+    inModel: 'runHandOvers',
+    file: 'src/raft/leader.ts',
+    edits: [['votesAlone(lastCommitted, id) && isPair', 'isPair']],
+  },
 ]
 
 /** Found by whole clusters (`harmonydb simulate`). */
@@ -255,7 +263,7 @@ export const elusive: readonly TestedMutation[] = [
     name: 'configurations change while a change is pending',
     foundBy: ['unit/raft/pitfalls', 'one change at a time'],
     file: 'src/raft/leader.ts',
-    edits: [["if (!knowsCommit(state) || changePending(state)) return { ok: false, reason: 'pending' }", '']],
+    edits: [["if (mustWait) return { ok: false, reason: 'pending' }", '']],
   },
   {
     name: 'a snapshot has no configuration',

@@ -40,7 +40,7 @@ const eventNames = [
 ] as const
 type Event = (typeof eventNames)[number]
 
-type Weather = (
+export type Weather = (
   random: SeededRandom,
 ) => Record<'tick' | 'change' | 'transfer' | 'campaign' | 'restart' | 'cut' | 'scene', number>
 
@@ -83,6 +83,8 @@ const contests: Weather = random => ({
   cut: 0,
   scene: 50,
 })
+/** Leaders add a voter or remove one, and at once try to be the only voter. */
+export const handOvers: Weather = random => ({ ...changes(random), change: random.pick([60, 200]) })
 const weathers = [mixed, mixed, elections, changes, contests, contests]
 
 export class NetworkModel {
@@ -95,6 +97,9 @@ export class NetworkModel {
   readsAnswered = 0
   /** Number of installed snapshots. */
   installed = 0
+  /** Number of changes that a leader has accepted while another one was pending. */
+  takenBack = 0
+  private readonly weather: Weather
   private readonly weights: Record<Event, number>
   private readonly weightsSum: number
   /** Probability that the next message is any one, instead of one of the oldest. */
@@ -111,12 +116,13 @@ export class NetworkModel {
   private nextContext = 1
   private nextCommand = 1
 
-  constructor(seed: number) {
+  constructor(seed: number, only?: Weather) {
     this.random = seededRandom(seed)
     const { random } = this
     // Each seed chooses its own probabilities, so that what is rare in one is common in another
     // (swarm testing).
-    const weather = random.pick(weathers)
+    const weather = only ?? random.pick(weathers)
+    this.weather = weather
     this.weights = {
       deliver: weather === contests ? 300 : 1000,
       complete: random.pick([100, 300, 600]),
@@ -340,10 +346,21 @@ export class NetworkModel {
   }
 
   private change(node: ModelNode): void {
+    if (this.weather === handOvers) return this.handOver(node)
     const numbers = this.random.shuffle([1, 2, 3, 4, 5])
     const voters = numbers.slice(0, this.random.between(1, 4))
     const learners = numbers.slice(voters.length, voters.length + this.random.below(3))
     node.raft.proposeConfiguration({ voters: voters.map(idOf), learners: learners.map(idOf) })
+  }
+
+  private handOver({ id, raft }: ModelNode): void {
+    const { configuration, changePending } = raft.status()
+    const other = idOf(this.random.between(1, 5))
+    const rest = configuration.voters.filter(voter => voter !== other)
+    const neighbouring = configuration.voters.includes(other) ? rest : [...rest, other]
+    const voters = this.random.chance(changePending ? 0.5 : 0.1) ? [id] : neighbouring
+    const learners = this.nodes.map(node => node.id).filter(member => !voters.includes(member))
+    if (raft.proposeConfiguration({ voters, learners }).ok && changePending) this.takenBack++
   }
 
   private restart(node: ModelNode): void {

@@ -1,14 +1,14 @@
 /** Runs one seed of the hostile network, then checks that the healed one makes progress. */
 import { isVoter } from '../../../src/raft/configuration.ts'
 import { data } from './model-node.ts'
-import { NetworkModel } from './network-model.ts'
+import { handOvers, NetworkModel, type Weather } from './network-model.ts'
 
 const eventsPerSeed = 2500
 const healTicksMax = 200
 
 /** @throws Error if a rule is violated, or an assertion fails. */
-export function runNetwork(seed: number): NetworkModel {
-  const model = new NetworkModel(seed)
+export function runNetwork(seed: number, weather?: Weather): NetworkModel {
+  const model = new NetworkModel(seed, weather)
   model.run(eventsPerSeed)
   const before = model.committed.length
   let proposed = false
@@ -22,3 +22,5 @@ export function runNetwork(seed: number): NetworkModel {
   })
   return model
 }
+
+export const runHandOvers = (seed: number): NetworkModel => runNetwork(seed, handOvers)

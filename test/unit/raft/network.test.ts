@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { seedsOf } from '../../support/seeds.ts'
-import { runNetwork } from './network-run.ts'
+import { runHandOvers, runNetwork } from './network-run.ts'
 
 const seeds = seedsOf(200, 4000)
 /**
@@ -26,6 +26,16 @@ test(`a hostile network causes no violation, and a healed one makes progress (${
   expect(committed).toBeGreaterThan(seeds.length * 10)
   expect(reads).toBeGreaterThan(seeds.length * 2)
   expect(installed).toBeGreaterThan(seeds.length / 4)
+})
+
+const fewer = seedsOf(60, 2000)
+
+test(`pitfall 1: nor does a leader that takes a promotion back (${fewer.length} seeds)`, {
+  timeout: 300_000 + 200 * fewer.length,
+}, () => {
+  let takenBack = 0
+  for (const seed of fewer) takenBack += runHandOvers(seed).takenBack
+  if (fewer.length > 1) expect(takenBack).toBeGreaterThan(fewer.length)
 })
 
 test.each(pinned)('seed %i once failed', seed => {

@@ -52,6 +52,21 @@ describe('membership', () => {
     expect(group.change(1, [1, 4])).toBe('ok')
   })
 
+  test('pitfall 1: over a pending change, a leader may only take back the promotion of a second voter', () => {
+    const changeOver = (committed: number[], pending: number[], next: number[]) => {
+      const group = new Group({ voters: committed, waiting: [4, 5] })
+      group.elect(1)
+      expect(group.change(1, pending)).toBe('ok')
+      return group.change(1, next)
+    }
+    expect(changeOver([1], [1, 4], [1])).toBe('ok')
+    expect(changeOver([1], [1, 4], [4])).toBe('pending')
+    expect(changeOver([1], [1, 4], [1, 4, 5])).toBe('pending')
+    expect(changeOver([1], [1, 4, 5], [1])).toBe('pending')
+    expect(changeOver([1], [4, 5], [1])).toBe('pending')
+    expect(changeOver([1, 2, 3], [1, 2], [1])).toBe('pending')
+  })
+
   test('pitfall 2: a configuration takes effect when it is appended, and is rolled back when its entry is truncated', () => {
     const group = new Group({ voters: [1, 2, 3], waiting: [4] })
     group.elect(1)
