@@ -10,7 +10,8 @@
  *    1 hello         u16 version | u16 oldest version understood | u8 kind (0 tab, 1 node)
  *                    | id128 peer | 32 public key | 32 nonce | 32 room hash | 8 instance
  *                    | from builds with levels on: u32 features | u16 level of the build
- *                    | u16 `levelMax` | fields of later versions (at most 1 KiB in all)
+ *                    | u16 `levelMax` | from 0.9 on, optional: u8 role (0 auto, 1 voter, 2 learner)
+ *                    | fields of later versions (at most 1 KiB in all)
  *    2 proof         32 HMAC | 64 signature (`mesh/handshake.ts`)
  *    3 reject        u8 code (1 unauthorized, 2 version, 3 copy: see `mesh/mesh.ts`)
  *                    | text reason, at most 200 bytes
@@ -49,7 +50,7 @@ import { type ClusterId, clusterId, isId128, type PeerId, peerId } from '../base
 import { textBytes } from '../base/text.ts'
 import type { Lane } from '../platform.ts'
 import { publicKeyBytes, signatureBytes } from './identity.ts'
-import type { Advert } from './types.ts'
+import { type Advert, requestedRoles } from './types.ts'
 
 const magic = 0x48
 export const frameFormat = 2
@@ -118,7 +119,7 @@ export interface Hello {
   readonly abilities?: Abilities | undefined
 }
 
-export interface Abilities extends Required<Pick<Advert, 'level' | 'levelMax'>> {
+export interface Abilities extends Required<Pick<Advert, 'level' | 'levelMax'>>, Pick<Advert, 'requestedRole'> {
   /** See `linkFeatures`. */
   readonly features: number
 }
@@ -240,7 +241,9 @@ function readHello(reader: ByteReader): Hello | undefined {
   if (kind === undefined || reader.failed) return undefined
   const start = { version, versionMin, kind, id, publicKey, nonce, roomHash, instance }
   if (reader.remaining < abilitiesBytes) return start
-  return { ...start, abilities: { features: reader.u32(), level: reader.u16(), levelMax: reader.u16() } }
+  const abilities = { features: reader.u32(), level: reader.u16(), levelMax: reader.u16() }
+  const requestedRole = reader.remaining > 0 ? requestedRoles[reader.u8()] : undefined
+  return { ...start, abilities: { ...abilities, ...(requestedRole && { requestedRole }) } }
 }
 
 const kinds = ['tab', 'node'] as const
@@ -273,6 +276,7 @@ export function encodeHello(hello: Hello): Uint8Array {
     .raw(hello.roomHash)
     .raw(hello.instance)
   if (abilities !== undefined) writer.u32(abilities.features).u16(abilities.level).u16(abilities.levelMax)
+  if (abilities?.requestedRole !== undefined) writer.u8(requestedRoles.indexOf(abilities.requestedRole))
   return writer.finish()
 }
 

@@ -73,6 +73,7 @@ export interface HandshakeOptions {
   readonly withoutFeatures?: number | undefined
   /** See `Advert.levelMax`. Default: no limit. */
   readonly levelMax?: number | undefined
+  readonly requestedRole?: Advert['requestedRole']
   /** The level that the other side's build must support. Default: any will do. */
   readonly levelNeeded?: () => number
 }
@@ -109,11 +110,11 @@ export class Handshake {
   private accepted: { readonly mac: Uint8Array; readonly signature: Uint8Array } | undefined
 
   constructor(options: HandshakeOptions) {
-    const { identity, kind, nonce, roomHash, instance } = options
+    const { identity, kind, nonce, roomHash, instance, levelMax = anyLevel, requestedRole } = options
     const { version, versionMin } = options.versions ?? { version: protocolVersion, versionMin: protocolVersionMin }
     this.options = options
     const { id, publicKey } = identity
-    const abilities = { features: featuresIn(options), level: buildLevel, levelMax: options.levelMax ?? anyLevel }
+    const abilities = { features: featuresIn(options), level: buildLevel, levelMax, requestedRole }
     this.own = { version, versionMin, kind, id, publicKey, nonce, roomHash, instance, abilities }
     this.hello = encodeHello(this.own)
     this.initiator = id < options.expected

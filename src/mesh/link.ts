@@ -105,7 +105,7 @@ export class Link {
   /** The highest level that the other side can read. */
   level = 0
   /** The part of the other side's advert that its hello has told. */
-  private levels: Pick<Advert, 'level' | 'levelMax'> = {}
+  private fromHello: Pick<Advert, 'level' | 'levelMax' | 'requestedRole'> = {}
   /** See `Mesh.bulkBytesFrom`. */
   bulkBytesReceived = 0
   private repeatedMs = Number.NEGATIVE_INFINITY
@@ -372,8 +372,8 @@ export class Link {
         // An advert before the proof is not authenticated. The other side will repeat it.
         if (this.state === 'proving') return
         this.kind = frame.advert.kind
-        if (this.state === 'proven') return this.onOwnProofAccepted({ ...frame.advert, ...this.levels })
-        return this.host.onAdvert(this, { ...frame.advert, ...this.levels })
+        if (this.state === 'proven') return this.onOwnProofAccepted({ ...frame.advert, ...this.fromHello })
+        return this.host.onAdvert(this, { ...frame.advert, ...this.fromHello })
       case 'bye':
         return this.end(frame.reason === '' ? 'left' : `left: ${frame.reason}`, 'left')
       default:
@@ -415,7 +415,10 @@ export class Link {
         this.version = step.version
         this.features = step.features
         this.level = step.level
-        if (abilities !== undefined) this.levels = { level: abilities.level, levelMax: abilities.levelMax }
+        if (abilities !== undefined) {
+          const { features: _, ...told } = abilities
+          this.fromHello = told
+        }
         this.instance = hexEncode(step.hello.instance)
         this.kind = step.hello.kind
         return this.queueAdvert()

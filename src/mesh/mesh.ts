@@ -534,6 +534,7 @@ class RunningMesh implements Mesh, LinkHost {
       },
       versions: { version: protocolVersion, versionMin: this.versionMin },
       levelMax: this.advert.levelMax,
+      requestedRole: this.advert.requestedRole,
       levelNeeded: () => this.levelFor(remote.id),
     })
     return {

@@ -8,6 +8,10 @@ import type { HarmonyError } from '../base/errors.ts'
 import type { ClusterId, PeerId } from '../base/ids.ts'
 import type { Lane, LinkMedium, Platform, Rendezvous, RendezvousServer } from '../platform.ts'
 
+/** Whether a peer wants to vote. Hellos and requests for admission carry the index in this list. */
+export const requestedRoles = ['auto', 'voter', 'learner'] as const
+export type RequestedRole = (typeof requestedRoles)[number]
+
 /**
  * What a peer tells its linked peers about itself, after the handshake and again after every
  * change.
@@ -34,6 +38,11 @@ export interface Advert {
   readonly level?: number
   /** While the peer votes, the room's level does not rise above this. */
   readonly levelMax?: number
+  /**
+   * The `role` of its join. It travels in the hello, too, so any peer that becomes the leader knows
+   * it. Undefined: it runs 0.8 or earlier, or another tab has adopted its replica.
+   */
+  readonly requestedRole?: RequestedRole | undefined
 }
 
 /**

@@ -218,6 +218,11 @@ describe('identity and room key', () => {
 describe('builds', () => {
   const [one, two] = [alice, bob]
 
+  it.each(['auto', 'voter', 'learner', undefined] as const)('the hello tells the role %s', requestedRole => {
+    const { a } = run(optionsOf(one, two.id), optionsOf(two, one.id, { requestedRole }))
+    expect(a.kind === 'proven' && a.hello.abilities?.requestedRole).toBe(requestedRole)
+  })
+
   it('LEVEL8: a link has the features of both sides', () => {
     const { a } = run(optionsOf(one, two.id), optionsOf(two, one.id, { levelMax: 7 }))
     expect(a).toMatchObject({ kind: 'proven', level: buildLevel, hello: { abilities: { levelMax: 7 } } })
