@@ -12,7 +12,17 @@ import { OutdatedError, type OutdatedSide } from '../base/levels.ts'
 import { linkFeatures } from '../mesh/frame.ts'
 import { makeIdentity } from '../mesh/identity.ts'
 import { startMesh } from '../mesh/mesh.ts'
-import type { Advert, HeardPeer, LinkInfo, LinkQuality, Mesh, MeshCounters, Pace, Reach } from '../mesh/types.ts'
+import type {
+  Advert,
+  HeardPeer,
+  LinkInfo,
+  LinkQuality,
+  Mesh,
+  MeshCounters,
+  Pace,
+  Reach,
+  RequestedRole,
+} from '../mesh/types.ts'
 import type { OwnKey, Platform } from '../platform.ts'
 import { Hub } from '../presence/hub.ts'
 import { BulkBacklog } from './bulk-backlog.ts'
@@ -28,7 +38,6 @@ import {
   type LinkMessage,
   type PeerMessage,
   presenceType,
-  type RequestedRole,
 } from './wire.ts'
 
 /** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */

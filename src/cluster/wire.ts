@@ -76,6 +76,7 @@ import {
   encodeLocking,
   type LockMessage,
 } from '../locks/lock-wire.ts'
+import { type RequestedRole, requestedRoles } from '../mesh/types.ts'
 import type { Result } from '../platform.ts'
 import { decodeMessage, writeMessage } from '../raft/message-codec.ts'
 import type { Message } from '../raft/types.ts'
@@ -91,9 +92,6 @@ import {
 } from '../raft-group/snapshot/wire.ts'
 import type { SessionId } from '../raft-group/state-machine/command.ts'
 import { basesMax } from './traffic/packed.ts'
-
-export const requestedRoles = ['auto', 'voter', 'learner'] as const
-export type RequestedRole = (typeof requestedRoles)[number]
 
 const orders = ['promote', 'remove', 'everyone', 'servers', 'witness', 'noWitness'] as const
 /** The peers that may vote in a room. */

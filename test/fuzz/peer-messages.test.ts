@@ -5,15 +5,10 @@ import { crc32c } from '../../src/base/checksum.ts'
 import { hexEncode } from '../../src/base/hex.ts'
 import { clusterId, groupId, index, term, timestamp } from '../../src/base/ids.ts'
 import { keyText } from '../../src/base/key-map.ts'
-import {
-  decodePeerMessage,
-  encodePeerMessage,
-  type PeerMessage,
-  requestedRoles,
-  returnReasons,
-} from '../../src/cluster/wire.ts'
+import { decodePeerMessage, encodePeerMessage, type PeerMessage, returnReasons } from '../../src/cluster/wire.ts'
 import { deadlockPolicies, lockModes } from '../../src/locks/lock-kinds.ts'
 import { lockOutcomes } from '../../src/locks/lock-wire.ts'
+import { requestedRoles } from '../../src/mesh/types.ts'
 import { packRows, unpackRows } from '../../src/raft-group/snapshot/wire.ts'
 import { MemoryEngine } from '../../src/storage/memory-engine.ts'
 import { damaged } from '../support/damaged.ts'

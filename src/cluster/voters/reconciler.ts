@@ -17,6 +17,7 @@
  */
 import type { PeerId } from '../../base/ids.ts'
 import type { Clock } from '../../platform.ts'
+import { votesAlone } from '../../raft/configuration.ts'
 import type { Configuration, RaftStatus } from '../../raft/types.ts'
 import type { Group } from '../group.ts'
 import { hasCaughtUp } from '../peer-types.ts'
@@ -57,10 +58,13 @@ export class Reconciler {
     const model = home.replica?.status()
     if (status?.role !== 'leader' || status.transferee !== undefined || model === undefined) return
     // Without another voter, this peer has to wait until space 0 has one, and follow.
-    if (this.host.departure() !== 'no' && group.replica?.transferLeadership() === true) return
+    const isSoleVoter = votesAlone(model.configuration, this.host.self)
+    const handsOver = this.host.departure() !== 'no' && !isSoleVoter && !status.changePending
+    if (handsOver && group.replica?.transferLeadership() === true) return
     if (this.isOutOfTouch()) return this.giveUp(group)
-    if (!model.changePending && !status.changePending && !hasSameMembers(status.configuration, model.configuration))
-      this.follow(group, status)
+    // PILOT12. A sole voter can take back a promotion that is still pending in this group.
+    const mayChange = !model.changePending && (!status.changePending || isSoleVoter)
+    if (mayChange && !hasSameMembers(status.configuration, model.configuration)) this.follow(group, status)
     else this.passOn(group, status)
   }
 
@@ -87,9 +91,10 @@ export class Reconciler {
       const model = home.replica?.status()
       if (error !== undefined || replica === undefined || model === undefined) return
       // RECON1
-      if (status?.role !== 'leader' || status.term !== term || status.changePending || model.changePending) return
+      if (status?.role !== 'leader' || status.term !== term || model.changePending) return
       const { voters, learners } = model.configuration
       if (hasSameMembers(status.configuration, model.configuration)) return
+      if (status.changePending && !votesAlone(model.configuration, self)) return
       approach(replica, status, { voters, learners }, id => id !== self && this.host.isLinked(id))
     })
   }

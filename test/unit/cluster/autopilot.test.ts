@@ -26,6 +26,28 @@ const rows: readonly Row[] = [
     learners: 'bc',
     expected: ['abc', ''],
   },
+  {
+    title: 'PILOT6 gives the vote of a departing leader to a live voter, not to one that has just gone',
+    voters: 'abc',
+    demote: 'a',
+    quiet: 'b',
+    expected: ['c', 'ab'],
+  },
+  {
+    title: 'PILOT13 takes the vote from a leader that has asked to be a learner',
+    voters: 'a',
+    learners: 'b',
+    wantsLearner: 'a',
+    expected: ['b', 'a'],
+  },
+  {
+    title: 'PILOT13 leaves it the vote while no other member can take it, and lets it admit others',
+    voters: 'a',
+    learners: 'b',
+    asking: 'c',
+    wantsLearner: 'ab',
+    expected: ['a', 'bc'],
+  },
   { title: 'PILOT3 fills an empty seat at once', voters: 'a', learners: 'bc', fresh: 'bc', expected: ['abc', ''] },
   {
     title: 'PILOT3 does not give the seat of a silent voter to a peer that has just arrived',
