@@ -78,11 +78,13 @@ async function newTab(of: Page, url: string): Promise<Page> {
   return tab
 }
 
-/** The page shows no votes, so this asks another handle of its database. */
+/** An expression for another handle of a page's database. */
+const openAgain = `(await import('harmonydb')).openDatabase('game-' + new URLSearchParams(location.search).get('game'))`
+
+/** The page does not show who votes. */
 async function hasVoters(page: Page, count: number): Promise<void> {
   const script = `(async () => {
-    const { openDatabase } = await import('harmonydb')
-    const db = await openDatabase('game-' + new URLSearchParams(location.search).get('game'))
+    const db = await ${openAgain}
     const members = db.cluster.members()
     await db.close()
     return members.filter(({ role }) => role === 'voter').length
@@ -108,8 +110,6 @@ test('two browsers and a bot play, wait for each other, and quit @once', async (
     await shown({ 1: 'Ada' }, ada)
     await click(ada, 2)
     await answers(ada, 'Let another player move first.')
-    // This is what a retry does whose first attempt has committed.
-    await claim(ada, 1)
   })
 
   await test.step('invite a player', async () => {
@@ -124,10 +124,11 @@ test('two browsers and a bot play, wait for each other, and quit @once', async (
 
   await test.step('wait for Ada', async () => {
     await ada.close()
-    await bob.reload()
-    await shown({}, bob)
     await click(bob, 4)
     await status(bob, 'Waiting for Ada…')
+    await bob.reload()
+    await status(bob, 'Waiting for Ada…')
+    await click(bob, 4)
     await answers(bob, 'Sending your move…')
     await shown({}, bob)
     ada = await newTab(ada, invitation)
@@ -167,8 +168,30 @@ test('two browsers and a bot play, wait for each other, and quit @once', async (
     for (const tab of [ada, second]) await status(tab, ready)
     await claim(second, 2)
     await shown({ 2: 'Ada', 12: 'Bot' }, ada, second, bob)
-    await scores(bob, 'Ada: 4, Bob: 4, Bot: 5')
+    await claim(bob, 5)
+    await shown({ 5: 'Bob', 11: 'Bot' }, ada, bob)
+    await claim(ada, 10)
+    await status(bob, 'The game is over.')
+    await scores(bob, 'Ada: 5, Bob: 5, Bot: 6')
   })
+})
+
+test("a move whose answer is lost is retried, and is still the mover's @once", async ({ game }) => {
+  const ada = await game.newPlayer('Ada')
+  await create(ada, game)
+  const outcome = await ada.evaluate(`(async () => {
+    const { claim } = await import('./game.js')
+    const db = await ${openAgain}
+    let attempts = 0
+    async function transaction(work) {
+      const answer = await db.transaction(work)
+      if (++attempts > 1) return answer
+      throw Object.assign(new Error('the answer was lost'), { retryable: false, maybeCommitted: true })
+    }
+    return [await claim({ cluster: db.cluster, transaction }, 0), attempts]
+  })()`)
+  expect(outcome).toEqual([yours, 2])
+  await allShow({ 1: 'Ada' }, ada)
 })
 
 test('three browsers have one board, through reloads and an outage @once', async ({ game, line }) => {
@@ -188,8 +211,10 @@ test('three browsers have one board, through reloads and an outage @once', async
     await click(bob, 1)
     await expect(bob.getByRole('button', { name: 'Quit' })).toBeDisabled()
     await answers(bob, 'Sending your move…')
+    for (const page of [ada, bob]) await expect(page.getByText('The signalling server is down')).toBeVisible()
     line.mend()
     await answers(bob, taken)
+    for (const page of [ada, bob]) await expect(page.getByText('The signalling server is down')).toBeHidden()
   })
 
   await test.step('a player reloads at each stage of the first join', async () => {
