@@ -43,7 +43,7 @@ export class ServerSite extends Site {
   }
 }
 
-export const untilReady = (...servers: Database[]): Promise<void> =>
+const untilReady = (...servers: Database[]): Promise<void> =>
   until('the servers are ready', () => servers.every(db => db.cluster.status().health === 'ok'))
 
 export async function makeServers(build: Build, folder: string): Promise<StoredServers> {
