@@ -20,7 +20,7 @@ jobs:
       image: node:20-bookworm
       # Tests kill processes, which an init must reap. Browsers need more shared memory.
       options: --init --shm-size=2g
-    timeout-minutes: 60
+    timeout-minutes: 80
     steps:
       - uses: actions/checkout@v4
         with:

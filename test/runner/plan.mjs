@@ -61,7 +61,7 @@ export const help = `npm test -- [options]
 
   --basic       run the basic tier, the default: every layer, in about three minutes
   --extended    run the rest, and the checks; with --basic, everything
-  --gate        run what CI runs, within 30 minutes: the checks, all but the slow files,
+  --gate        run what CI runs, within 40 minutes: the checks, all but the slow files,
                 the releases, the manual's samples, and each browser
   --area NAME   run one feature's folder in each kind of test; repeatable. Areas:
                 ${wrapped(areas)}

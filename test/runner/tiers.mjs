@@ -94,7 +94,7 @@ export const gated = {
       backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
       cells/cell cells/cell-* cells/room-changes
       cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lives
-      cluster/membership cluster/declared-servers cluster/operator demo/engine-scenes
+      cluster/membership cluster/declared-servers
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals
       drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
@@ -174,7 +174,7 @@ export const gated = {
   },
   demo: { only: 'demo/demo-bank demo/demo-steps' },
   chromium: { only: 'api/blobs tabs/tabs' },
-  firefox: { only: 'examples/manual tabs/tabs' },
+  firefox: { only: 'examples/manual storage/storage tabs/tabs' },
   webkit: { only: 'examples/manual storage/storage tabs/tabs' },
   'apps-chromium': { only: 'booking' },
   'apps-firefox': { only: '' },
