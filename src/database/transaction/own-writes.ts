@@ -1,7 +1,7 @@
 /** The uncommitted writes of a transaction: the last one for each key, encoded, and additions. */
 
 import { compareBytes } from '../../base/bytes.ts'
-import { HarmonyError } from '../../base/errors.ts'
+import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { KeyMap } from '../../base/key-map.ts'
 import { partitionPoint } from '../../base/search.ts'
 import { AdditionError } from '../../core-ports/addition-error.ts'
@@ -273,6 +273,14 @@ export const overLowerLimit = (): HarmonyError =>
     'a batch, or a write that is slow, keeps conflicting, exceeds a quota, or uses begin or retries: 0, has',
     batchOpsMax,
   )
+
+/**
+ * A function that fails at the lower limit has no fallback. Its caller then gets the error of the
+ * large attempt, which may be the function's own.
+ * @param outOfReads That error, if the attempt had run out of reads.
+ */
+export const errorAfterFallback = (error: unknown, outOfReads: unknown): unknown =>
+  isHarmonyError(error, 'TOO_LARGE') ? (outOfReads ?? error) : error
 
 /** The size of its data. */
 export const bytesOf = (op: CoreOp): number => op.key.length + (op.type === 'put' ? op.value.length : 0)

@@ -18,6 +18,8 @@ export class ReadSet {
   private readonly needed: RangeCheck[] = []
   private lockedKeys: Set<WriteCheck> | undefined
   private readonly readOnly: boolean
+  /** A read did not fit any more. */
+  hasRefused = false
 
   /** @param readOnly The transaction cannot write. */
   constructor(readOnly: boolean) {
@@ -113,6 +115,7 @@ export class ReadSet {
 
   private assertRoom(): void {
     if (this.keys.size + this.seen.length < batchOpsMax) return
+    this.hasRefused = true
     const limit = `reads at most ${batchOpsMax} keys and pages of ranges`
     const message = this.readOnly
       ? `a transaction that was started with begin or retries: 0, or reads several spaces, ${limit}; take a snapshot, which has no limit`

@@ -22,6 +22,7 @@ import type { AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
 import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
 import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
+import { errorAfterFallback } from './own-writes.ts'
 import { CoreTransaction } from './transaction.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
@@ -71,6 +72,8 @@ interface Call<T> {
   /** For each read: in how many attempts the function's own inner write has outdated it. */
   ownConflicts: Map<string, number> | undefined
   lost: LostConflicts | undefined
+  /** The error of a large attempt that ran out of reads. */
+  outOfReads: unknown
   /** The present attempt. Undefined once that has failed. */
   tx: CoreTransaction | undefined
   readonly resolve: (result: T) => void
@@ -144,6 +147,7 @@ export class Transactions {
         inner: innerCall(this.core),
         ownConflicts: undefined,
         lost: undefined,
+        outOfReads: undefined,
         tx: undefined,
         resolve,
         reject,
@@ -237,13 +241,14 @@ export class Transactions {
     const shrinks = tx.isLarge && failsBySize(call, tx, error)
     if (shrinks) {
       call.run = { ...run, isSmall: true }
+      if (tx.isOutOfReads) call.outOfReads = error
       // The large attempts must not take the time that the app's fallback needs.
       call.deadlineMs = this.deadlineMs(run)
     }
     const { deadlineMs } = call
     const leftMs = deadlineMs - (shrinks ? nowMs : neededMs)
     if (call.retries >= run.retries || leftMs <= 0 || !(hadConflict || shrinks || mayRetry(error, run))) {
-      const last = hadConflict ? retryableConflict(error) : error
+      const last = hadConflict ? retryableConflict(error) : errorAfterFallback(error, call.outOfReads)
       throw call.mayBeCommitted ? last : (call.lost?.explaining(last) ?? last)
     }
     if (isHarmonyError(error, 'CONFLICT') && countOwnConflicts(call, tx) >= ownConflictsMax) throw ownConflict(error)
@@ -298,6 +303,7 @@ export class Transactions {
  */
 function failsBySize<T>({ run, deadlineMs, lost }: Call<T>, tx: CoreTransaction, error: unknown): boolean {
   if (tx.hadConflict) return lost!.haveTakenHalf(deadlineMs, run.timeoutMs, run.retries)
+  if (tx.isOutOfReads) return true
   if (!isHarmonyError(error) || error.maybeCommitted) return false
   // At the commit, a timeout comes from a rate limit or an election.
   return tx.committing ? error.code === 'TOO_LARGE' || detailsOf(error).limit === 'bytes' : error.code === 'TIMEOUT'

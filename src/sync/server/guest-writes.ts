@@ -23,7 +23,7 @@ import { isNote } from '../../core-ports/merge-notes.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { endsWithin, pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
-import { tooLargeCommit } from '../../database/transaction/own-writes.ts'
+import { errorAfterFallback, tooLargeCommit } from '../../database/transaction/own-writes.ts'
 import type { CoreTransaction } from '../../database/transaction/transaction.ts'
 import { parseBuiltIn } from '../../drafts/format/built-in.ts'
 import { refusedBy } from '../../drafts/format/refusal.ts'
@@ -250,6 +250,7 @@ export class GuestWrites {
     const { request } = first
     let endMs = clock.now() + writeMs
     let size: Attempt['size'] = 'any'
+    let outOfReads: unknown
     // The delay pays only if other connections of this room write, too.
     if (writing.count > this.order.pending && backlog?.at(1) === undefined) await queue.together()
     const leavesTrace = this.writer.account === undefined || idempotencyKeyIn(request) !== undefined
@@ -264,7 +265,8 @@ export class GuestWrites {
         if (due !== undefined && !(await endsWithin(clock, Math.max(0, endMs - answerMs - clock.now()), due)))
           throw behindOthers()
         return await this.inTransaction(Math.max(1, endMs - clock.now()), tx => this.commit(tx, attempt))
-      } catch (error) {
+      } catch (thrown) {
+        const error = errorAfterFallback(thrown, outOfReads)
         if (isHarmonyError(error) && error.maybeCommitted)
           for (const write of attempt.writes) write.mayBeCommitted = true
         const neededMs = isHarmonyError(error, 'CONFLICT') ? contest.lost.add(clock.now()) + answerMs : clock.now()
@@ -273,6 +275,7 @@ export class GuestWrites {
         if (attempt.writes.length > 1) continue
         if (size === 'any' && failsBySize(contest, error, endMs - answerMs)) {
           size = 'small'
+          if (ranOutOfReads(contest)) outOfReads = error
           endMs = clock.now() + writeMs
           continue
         }
@@ -583,14 +586,19 @@ const needsRights = ({ rules }: WritesHost, { write, collection }: Drafted): boo
  * Whether a large write would fail like this again. Apps fall back to batches on TOO_LARGE, also
  * inside a function.
  */
-function failsBySize({ latest, lost }: Contest, error: unknown, untilMs: number): boolean {
+function failsBySize(contest: Contest, error: unknown, untilMs: number): boolean {
+  const { latest, lost } = contest
   if (latest?.tx.isLarge !== true) return false
+  if (ranOutOfReads(contest)) return true
   const { limit = '' } = detailsOf(error instanceof ForGuest ? error.error : error)
   if (['bytes', 'bytesPerDay', 'busyMsPerSecond'].includes(limit)) return true
   if (isHarmonyError(error, 'CONFLICT')) return error !== behindOthers() && lost.haveTakenHalf(untilMs, writeMs)
   // At the commit, a timeout comes from a rate limit or an election.
   return isHarmonyError(error, 'TIMEOUT') && latest.phase === 'running'
 }
+
+/** Later reads are those of other writes in its group. */
+const ranOutOfReads = ({ latest }: Contest): boolean => latest?.phase === 'running' && latest.tx.isOutOfReads
 
 function endTurn(contest: Contest): void {
   contest.turn?.end()
