@@ -288,7 +288,8 @@ export interface KeySpace<C = NoNames> extends Reader {
   /**
    * Streams the changes to a range or a list of keys. You get each commit once and in order, from
    * now on or after the version `since`. Slow consumers are never dropped: they read from the log
-   * at their own pace. Invalid arguments reject in the iteration.
+   * at their own pace. Invalid arguments reject in the iteration. An array is a list of keys, so
+   * the one key `['game', 7]` is `watch([['game', 7]])`.
    * @example
    * ```ts
    * const { version } = await db.put(['user', 1], 'Ada')

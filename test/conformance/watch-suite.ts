@@ -165,6 +165,18 @@ export function watchSuite(name: string, open: Opening): void {
       }
     })
 
+    test('FEED5 the error for a single key shows a list', async () => {
+      const db = await fresh()
+      for (const key of ['game', 7, true, Uint8Array.of(1)]) {
+        const error = await db
+          .watch(key as never)
+          .next()
+          .catch(error => error)
+        expect(error.code).toBe('INVALID_KEY')
+        expect(error.message).toContain("watch([['game', 7]])")
+      }
+    })
+
     test('FEED4 calls that do not wait for each other are answered in their order', async () => {
       const db = await fresh()
       const watch = db.watch({ prefix: 'k' })
