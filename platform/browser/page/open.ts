@@ -43,7 +43,7 @@ import {
 } from '../../../src/database/options/open-options.ts'
 import { connectCore } from '../../../src/rpc/client.ts'
 import { createWeakValues } from '../../memory/weak-values.ts'
-import { deletedError, prefixOf } from '../tabs/names.ts'
+import { assertLocks, deletedError, prefixOf } from '../tabs/names.ts'
 import { hearOfDeletion } from './deletion.ts'
 import { assertNoServer, assertStorage, assertWorker, typed } from './host-checks.ts'
 import type { EarlyWorker } from './launch.ts'
@@ -113,6 +113,7 @@ export async function openInPage<C extends CollectionDefinitions, M>(
       opening.step(forOthers)
       await shown()
       const profile = await profileId(opening)
+      if (storage !== 'memory') assertLocks()
       const failure = storage === 'memory' ? undefined : await hearOfDeletion(name, opening, () => endDeleted(call))
       if (failure !== undefined) throw failure
       onDeletable()

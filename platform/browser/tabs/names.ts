@@ -1,7 +1,7 @@
 /** Names of the locks and channels of a database, which several of a page's scripts need. */
 
 import { deletionError } from '../../../src/base/deleted.ts'
-import type { HarmonyError } from '../../../src/base/errors.ts'
+import { HarmonyError } from '../../../src/base/errors.ts'
 
 /** Escapes the separators of keys and lock names. No plain name has one of these characters. */
 export const escaped = (name: string): string => name.replace(/[*/:]/g, one => `*${one.charCodeAt(0).toString(16)}`)
@@ -31,3 +31,11 @@ export const deletionNames = (name: string) => ({
 
 export const deletedError = (name: string): HarmonyError =>
   deletionError(`the database "${name}" was deleted, by deleteDatabase or with the data of this site`)
+
+/** @throws VALIDATION */
+export function assertLocks(): void {
+  if (typeof navigator !== 'undefined' && navigator.locks !== undefined) return
+  const message =
+    'durable storage in a browser needs Web Locks, which exist only in secure contexts; serve the page over https or from localhost, and give a sandboxed frame allow-same-origin. Without them, only storage: "memory" works'
+  throw new HarmonyError('VALIDATION', message)
+}

@@ -39,7 +39,7 @@ import { waitingFor } from '../worker/progress.ts'
 import { browserSite } from '../worker/storage/browser-site.ts'
 import { inventoryOf, slotsMax, storeNameOf } from '../worker/storage/inventory.ts'
 import { type Main, readEntries, readMain, writeEntry, writeMain } from './list.ts'
-import { escaped } from './names.ts'
+import { assertLocks, escaped } from './names.ts'
 import { type HeldLock, holdLock, randomName } from './presence.ts'
 
 const ownSlotWaitMs = 500
@@ -180,13 +180,6 @@ export async function claimMainSlot(name: string, options: MainSlotOptions): Pro
   } finally {
     clearTimeout(blocked)
   }
-}
-
-function assertLocks(): void {
-  if (typeof navigator !== 'undefined' && navigator.locks !== undefined) return
-  const message =
-    'durable storage in a browser needs Web Locks, which exist only in secure contexts; serve the page over https or from localhost, and give a sandboxed frame allow-same-origin'
-  throw new HarmonyError('VALIDATION', message)
 }
 
 /** TAB3. @param slots Lowest first. Without any, the result is 0. */
