@@ -47,6 +47,11 @@ export class QuorumWait {
       .map(id => ({ id, lastSeenMs: Math.floor(this.lostMs.get(id) ?? this.host.heardMs(id) ?? this.startMs) }))
   }
 
+  /** The present outage has been reported as `quorumMissing`. */
+  get isReported(): boolean {
+    return this.outage === 'reported'
+  }
+
   tick(): void {
     const { host } = this
     this.noteReach()

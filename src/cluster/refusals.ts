@@ -15,6 +15,8 @@ interface Seen {
   readonly links: Pick<Links, 'open' | 'adverts' | 'about'> & Partial<Pick<Links, 'troubles' | 'qualityOf'>>
   readonly configuration: Configuration
   readonly maybeCommitted: boolean
+  /** The outage has outlasted a reload or a restart. A recovery can lose data, so it waits for that. */
+  readonly isLasting?: boolean
 }
 
 export const wayOut =
@@ -43,7 +45,8 @@ export function wouldRestoreQuorum(
 }
 
 /** Says which voters are missing, and what brings them back. */
-export function noQuorumError({ id: self, links, configuration, maybeCommitted }: Seen, lost?: LostVote): HarmonyError {
+export function noQuorumError(seen: Seen, lost?: LostVote): HarmonyError {
+  const { id: self, links, configuration, maybeCommitted } = seen
   if (lost !== undefined) return lostVoteError('NO_QUORUM', lost, maybeCommitted)
   const { troubles } = links
   const voters = votersOf(configuration)
@@ -60,16 +63,17 @@ export function noQuorumError({ id: self, links, configuration, maybeCommitted }
         ? `the ${voters.length === 1 ? 'voter has' : `${voters.length} voters have`} not elected a leader yet`
         : `${missing.length} of ${voters.length} voters cannot be reached (${names}${missing.length > 3 ? ', …' : ''})`
   const isOffline = links.open && troubles?.isOffline === true && (missing.length > 0 || voters.length === 0)
+  const next = seen.isLasting === true ? wayOut : 'Try again in a moment'
   const how = (): string => {
     if (!links.open) return 'Join the room to reach the others'
     if (isOffline) return 'This peer looks for the others once the network is back'
     if (voters.length === 0) return 'To admit it, most voters of the room must be online'
-    if (servers.some(id => troubles?.farewells.has(id))) return `Start the server again. ${wayOut}`
+    if (servers.some(id => troubles?.farewells.has(id))) return `Start the server again. ${next}`
     // Silence does not tell at which end the fault is.
     if (servers.length > 0)
-      return `Check this device's network, and that the server runs: the server does not answer. ${wayOut}`
+      return `Check this device's network, and that the server runs: the server does not answer. ${next}`
     if (isMinority || missing.length === 0) return 'Try again when this peer has reached a leader'
-    return `Writes need a majority of the voters online. ${wayOut}`
+    return `Writes need a majority of the voters online. ${next}`
   }
   const unfilled = vacant === 0 ? '' : `, and ${vacant} of ${voters.length} servers must still be replaced`
   const message = `${isOffline ? `${offlineReason}: ` : ''}${why}${unfilled}. ${how()}. Reads with consistency 'local' still answer`

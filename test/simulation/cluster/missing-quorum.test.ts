@@ -72,7 +72,29 @@ describe('while the only voter is off', () => {
     const { ok, checks } = await cluster.run(phone.db.cluster.diagnose())
     expect(ok).toBe(false)
     expect(checks.find(check => check.subject === subject && check.step === 'members')?.advice).toContain('recover')
+    await cluster.advance(20_000)
     await expect(cluster.run(phone.db.put('a', 1))).rejects.toThrow(/^(?!.*by itself).*cluster\.recover/)
+  })
+
+  test('in each outage, refusals advise a recovery only after quorumMissing', async () => {
+    const { cluster, laptop, phone } = await household()
+    for (const outages of [0, 1]) {
+      await cluster.run(phone.db.put('a', 0))
+      laptop.crash()
+      const advised = new Set<boolean>()
+      while (!advised.has(true)) {
+        await cluster.advance(4000)
+        for (const call of [() => phone.db.put('a', 1), () => phone.db.get('a')]) {
+          const message = await cluster.run(call().then(String, error => `${error.code}: ${error.message}`))
+          const isReported = phone.told('quorumMissing').length > outages
+          expect(message).toMatch(isReported ? /^NO_QUORUM.*cluster\.recover/ : /^NO_QUORUM(?!.*recover)/)
+          advised.add(isReported)
+        }
+      }
+      expect([...advised]).toEqual([false, true])
+      await laptop.open()
+      await cluster.advance(5000)
+    }
   })
 
   test('an invitation says that no device has answered', async () => {
