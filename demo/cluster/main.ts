@@ -40,7 +40,6 @@ let problem = ''
 let cut = false
 let status: ClusterStatus | undefined
 let members: readonly Member[] = []
-let signaling: 'open' | 'down' = 'open'
 let unmountRoom: (() => void) | undefined
 
 const page: PageContext = { log, session: () => session }
@@ -54,12 +53,12 @@ const refreshData = throttled(refreshIntervalMs, async () => {
 
 function showAll(): void {
   const isSoleVoter = members.length > 0 && members.every(({ self, role }) => self === (role === 'voter'))
-  const situation = situationOf({ phase, cut, isSoleVoter, status, problem })
+  const situation = situationOf({ phase, cut, isSoleVoter, isInMemory: !isSecureContext, status, problem })
   const alive = session?.alive === true
   banner.update(situation, actionsOf())
   peerPanel.update(status, situation)
   switches.update(members)
-  nodePanel.update(signaling === 'open' ? settings.signalUrl : undefined)
+  nodePanel.update(status?.signalingDown ? undefined : settings.signalUrl)
   otherRoom.href = addressWith({ room: settings.room === serverRoom ? undefined : serverRoom, secret: undefined })
   document.querySelector('.pages [aria-current]')?.setAttribute('href', addressWith({}))
   document.body.dataset.state = situation.name
@@ -111,15 +110,8 @@ function onStatus(next: ClusterStatus, nextMembers: readonly Member[]): void {
 }
 
 function onEvent(event: DatabaseEvent): void {
-  if (event.type === 'signaling' && event.state !== signaling) void onSignaling(event.state)
   events.event(event, status?.self)
   if (session !== undefined) showAll()
-}
-
-/** The channel between this browser's tabs reports `open`, too, so the server is asked then. */
-async function onSignaling(state: typeof signaling): Promise<void> {
-  const diagnosis = state === 'open' ? await session?.db.cluster.diagnose().catch(() => undefined) : undefined
-  signaling = diagnosis?.checks.some(({ step, result }) => step === 'upgrade' && result !== 'failed') ? 'open' : 'down'
 }
 
 async function start(): Promise<void> {

@@ -28,6 +28,7 @@ export interface Known {
   readonly cut: boolean
   /** No other member votes, so this one needs none of them to commit. */
   readonly isSoleVoter: boolean
+  readonly isInMemory?: boolean
   readonly status: ClusterStatus | undefined
   /** The cause of `conflict` or `failed`. */
   readonly problem: string
@@ -48,7 +49,7 @@ export function situationOf(known: Known): Situation {
         'Dead',
         'bad',
         'This peer is dead',
-        'Its worker was terminated without warning. The other members notice its silence and, if it was the leader, elect another. Revive it, and it returns as the same peer with its data.',
+        `Its worker was terminated without warning. The other members notice its silence and, if it was the leader, elect another. Revive it, and it returns ${known.isInMemory ? 'as a new peer, because its data were in memory only' : 'as the same peer with its data'}.`,
         none,
       )
     case 'failed':

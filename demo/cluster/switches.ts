@@ -1,5 +1,5 @@
 /** The switches for IndexedDB and WebRTC. Below each stands what the database really uses. */
-import { onPress, setText } from '../../integrations/devtools/dom.ts'
+import { onPress, setAvailable, setText } from '../../integrations/devtools/dom.ts'
 import { countOf } from '../../integrations/devtools/format.ts'
 import type { Member } from '../../src/api/types.ts'
 import { button, part } from '../page/parts.ts'
@@ -26,7 +26,9 @@ const asked = () => readSettings(new URL(location.href))
 /** @param changed The page's address has changed. */
 export function createSwitches(page: PageContext, changed: () => void): Switches {
   const { storage, room } = asked()
-  button('indexeddb').ariaChecked = String(storage === 'indexeddb')
+  button('indexeddb').ariaChecked = String(storage === 'indexeddb' && isSecureContext)
+  // A page of plain HTTP keeps its data in memory.
+  setAvailable(button('indexeddb'), isSecureContext)
   onPress(button('indexeddb'), () =>
     location.replace(addressWith({ storage: storage === 'auto' ? 'indexeddb' : undefined })),
   )

@@ -31,7 +31,8 @@ export async function openSession(settings: Settings, onEvent: (event: DatabaseE
   const workers: Worker[] = []
   const db = await open({
     name: settings.storeName,
-    storage: settings.storage,
+    // Browsers allow durable storage on https pages and localhost only.
+    storage: globalThis.isSecureContext ? settings.storage : 'memory',
     tabs: 'separate', // The tabs form the cluster.
     worker: () => {
       const worker = new Worker(new URL('../../platform/browser/worker/entry.ts', import.meta.url), {

@@ -90,6 +90,7 @@ export function createFrame(source: Source, { names, first, pageRows, extras = [
     () => source.overview(),
     showOverview,
     error => showHealth(problemOf(error).code, 'bad'),
+    { isCheap: true },
   )
 
   function showHealth(text: string, tone: string): void {

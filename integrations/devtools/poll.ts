@@ -17,7 +17,16 @@ export interface Poll {
   soon(): void
 }
 
-export function poll<T>(read: () => Promise<T>, show: (answer: T) => void, fail: (error: unknown) => void): Poll {
+/**
+ * @param isCheap The read costs next to nothing, so it needs no pause. If it is slow, the machine
+ *   is busy, and a pause of ten times that would only keep an old answer on the screen.
+ */
+export function poll<T>(
+  read: () => Promise<T>,
+  show: (answer: T) => void,
+  fail: (error: unknown) => void,
+  { isCheap = false } = {},
+): Poll {
   let run: { isWanted: boolean; timer?: ReturnType<typeof setTimeout> } | undefined
 
   async function again(): Promise<void> {
@@ -36,8 +45,10 @@ export function poll<T>(read: () => Promise<T>, show: (answer: T) => void, fail:
       if (isDue && !document.hidden) void again()
       else mine.timer = setTimeout(check, gapMsMin)
     }
-    mine.timer = setTimeout(check, Math.min(gapMsMax, Math.max(gapMsMin, (endedMs - begunMs) * restFactor)))
+    const restMs = isCheap ? 0 : (endedMs - begunMs) * restFactor
+    mine.timer = setTimeout(check, Math.min(gapMsMax, Math.max(gapMsMin, restMs)))
     tell()
+    if (isCheap && mine.isWanted && run === mine) void again()
   }
 
   function stop(): void {
@@ -49,7 +60,10 @@ export function poll<T>(read: () => Promise<T>, show: (answer: T) => void, fail:
     start: () => void again(),
     stop,
     soon() {
-      if (run !== undefined) run.isWanted = true
+      if (run === undefined) return
+      run.isWanted = true
+      // A read that is under way has no timer yet, and is followed by another one.
+      if (isCheap && run.timer !== undefined) void again()
     },
   }
 }

@@ -66,7 +66,8 @@ export const counts = (
   links: Links,
   { configuration }: RaftStatus,
 ): Omit<PeerStatus, keyof PeerSummary> => ({
-  links: links.list(),
+  // A partition keeps its links for later. Only a peer outside it would end them.
+  links: links.isCut() ? [] : links.list(),
   ...votesOf(links, configuration),
   frames: links.counters(),
   ...[...spaces.groups].map(countsOf).reduce(sum, countsOf(home)),

@@ -1,5 +1,5 @@
 /** The panel of the room: what this peer or guest is there, the members, and the links to them. */
-import { findAdopters } from '../adopted.ts'
+import { type Adopters, findAdopters } from '../adopted.ts'
 import { action, el, setAvailable } from '../dom.ts'
 import { countOf, formatBytes, formatCount, shortId } from '../format.ts'
 import { poll } from '../poll.ts'
@@ -15,6 +15,8 @@ export function roomPanel({ source, isGuest }: PanelContext): Panel {
   const checks = el('ul', { class: 'checks', 'aria-live': 'polite' })
   const test = action('Test the links', () => void alert.during(diagnose()), { hidden: true })
   let shown = ''
+  let latest: Answer<'room'> | undefined
+  let adopters: Adopters = new Map()
 
   function showFacts(all: Readonly<Record<string, string | undefined>>): void {
     const known = Object.entries(all).flatMap(([name, text]) => (text === undefined ? [] : [[name, text] as const]))
@@ -35,24 +37,38 @@ export function roomPanel({ source, isGuest }: PanelContext): Panel {
   }
 
   const reading = poll(
-    async () => {
-      const room = await source.room()
-      return { ...room, adopters: await findAdopters(room.adopted) }
-    },
+    () => source.room(),
     room => {
+      latest = room
       members.element.hidden = isGuest()
       test.hidden = isGuest() || room.status.room === undefined
-      members.update(room.members, room.status, room.adopters)
+      members.update(room.members, room.status, adopters)
+      adoptions.soon()
       showFacts(factsOf(room, isGuest()))
     },
     error => {
+      latest = undefined
       // The last list would go on naming a leader and live links.
       members.element.hidden = true
       showFacts({ Error: problemText(error) })
     },
+    { isCheap: true },
+  )
+  // A busy browser takes seconds to list its locks, and the members must not wait for that.
+  const adoptions = poll(
+    () => findAdopters(latest?.adopted ?? []),
+    found => {
+      adopters = found
+      if (latest !== undefined) members.update(latest.members, latest.status, adopters)
+    },
+    () => {},
+    { isCheap: true },
   )
   const bar = el('div', { class: 'bar spread' }, facts, test)
-  return { element: el('div', { class: 'room' }, bar, alert.element, checks, members.element), polls: [reading] }
+  return {
+    element: el('div', { class: 'room' }, bar, alert.element, checks, members.element),
+    polls: [reading, adoptions],
+  }
 }
 
 function factsOf({ status, storage, members }: Answer<'room'>, isGuest: boolean): Record<string, string | undefined> {
