@@ -383,6 +383,8 @@ export interface RendezvousServer {
   readonly url: string
   /** It is unreachable because this device has no network. */
   readonly isDeviceOffline?: boolean
+  /** It has turned this peer away, because the room has as many connections as it allows. */
+  readonly isRoomFull?: boolean
 }
 
 /**

@@ -4,7 +4,10 @@
  * - `onState` reports only changes: 'open' when the server has accepted the client into the room,
  *   and 'down' with a reason when the connection ends or the first attempt fails. Nothing is
  *   reported after `close`. Each report names the server. 'down' is repeated when the device goes
- *   offline or comes back, because that changes the reason.
+ *   offline or comes back, or the room is full, because that changes the reason.
+ * - A server refuses a client of a full room by closing a socket that has just opened. So only its
+ *   first frame shows that it has accepted the client. A server of 0.2 may have nothing to say, so
+ *   a second of silence counts, too.
  * - While the connection is down, the client retries after 250 ms, doubled each time up to 15 s. A
  *   random factor from 0.5 to 1 keeps the clients of a restarted server from reconnecting all at
  *   once. A connection that lasted 10 s resets the delay.
@@ -78,6 +81,7 @@ const readyStateOpen = 1
 const retryPolicy = { minMs: 250, maxMs: 15_000 }
 const stableMs = 10_000
 const answerMs = 2_000
+const acceptanceMs = 1_000
 const noAnswer = 'the server does not answer'
 const bufferedBytesMax = 262_144
 
@@ -139,6 +143,8 @@ type State =
   | { readonly name: 'open' | 'testing'; readonly connection: Connection }
   | { readonly name: 'replacing'; readonly connection: Connection; readonly attempt: SocketLike }
 
+type News = 'open' | 'down' | 'offline' | 'full'
+
 class SocketSession {
   private readonly options: SocketRendezvousOptions
   private readonly url: string
@@ -153,7 +159,8 @@ class SocketSession {
   private failures = 0
   /** Of the latest connection, which the server may still hold. */
   private ticket: string | undefined
-  private reported: 'open' | 'down' | 'offline' | undefined
+  private reported: News | undefined
+  private cancelAcceptance: Cancel | undefined
 
   constructor(options: SocketRendezvousOptions, url: string, self: PeerId, events: RendezvousEvents) {
     this.options = options
@@ -208,6 +215,7 @@ class SocketSession {
     this.enteredMs = this.options.clock.now()
     if (attempt !== undefined && attempt !== this.attempt && attempt !== this.connection?.socket) discard(attempt)
     if (connection === undefined || connection === this.connection) return
+    this.cancelAcceptance?.()
     discard(connection.socket)
     connection.pipes?.end(reason)
   }
@@ -237,7 +245,11 @@ class SocketSession {
       if (refusal !== undefined) this.onEnded(attempt, refusal)
     }
     attempt.onclose = (event: { readonly code?: unknown; readonly reason?: unknown }) =>
-      this.onEnded(attempt, describeClose(event.code, event.reason, attempt === this.connection?.socket))
+      this.onEnded(
+        attempt,
+        describeClose(event.code, event.reason, attempt === this.connection?.socket),
+        event.code === closeCodes.roomFull,
+      )
   }
 
   private onOpen(socket: SocketLike): void {
@@ -245,11 +257,17 @@ class SocketSession {
     const isReplacement = this.connection !== undefined
     const reason = 'the connection to the server went silent'
     this.rest({ socket, openedMs: this.options.clock.now() }, reason)
+    this.cancelAcceptance = this.options.clock.after(acceptanceMs, () => this.onAccepted())
     if (isReplacement) this.report('down', reason)
+  }
+
+  private onAccepted(): void {
+    this.cancelAcceptance?.()
+    this.cancelAcceptance = undefined
     this.report('open', 'connected')
   }
 
-  private onEnded(socket: SocketLike, reason: string): void {
+  private onEnded(socket: SocketLike, reason: string, isRoomFull = false): void {
     const { state } = this
     if (state.name === 'replacing' && socket === state.connection.socket) {
       // The server ends the old connection when it accepts the new one.
@@ -257,12 +275,15 @@ class SocketSession {
       this.enter({ name: 'connecting', attempt }, reason)
       this.after(this.options.connectTimeoutMs ?? 10_000, () => this.lose(noAnswer))
       this.report('down', reason)
-    } else if (socket === this.attempt || socket === this.connection?.socket) this.lose(reason)
+    } else if (socket === this.attempt || socket === this.connection?.socket) this.lose(reason, isRoomFull)
   }
 
   private onMessage(socket: SocketLike, data: unknown): void {
     const { connection } = this
     if (connection?.socket !== socket) return
+    if (this.reported !== 'open') this.onAccepted()
+    // The listener may have closed the session.
+    if (this.connection !== connection) return
     if (typeof data === 'string') {
       this.onHeard(connection, connection.ticket === undefined)
       this.reportWitness(connection, undefined)
@@ -330,7 +351,7 @@ class SocketSession {
     else if (state.name !== 'closed') this.connect(this.connection)
   }
 
-  private lose(reason: string): void {
+  private lose(reason: string, isRoomFull = false): void {
     const { clock, random, network } = this.options
     const { connection } = this
     if (connection !== undefined && clock.now() - connection.openedMs >= stableMs) this.failures = 0
@@ -339,15 +360,16 @@ class SocketSession {
     const why = isOffline ? offlineReason : reason
     this.enter({ name: 'waiting' }, why)
     this.after(delayMs, () => this.connect(undefined))
-    this.report(isOffline ? 'offline' : 'down', why)
+    this.report(isRoomFull ? 'full' : isOffline ? 'offline' : 'down', why)
   }
 
-  private report(news: 'open' | 'down' | 'offline', reason: string): void {
+  private report(news: News, reason: string): void {
     if (this.state.name === 'closed' || this.reported === news) return
     this.reported = news
     this.events.onState(news === 'open' ? 'open' : 'down', reason, {
       url: this.url,
       isDeviceOffline: news === 'offline',
+      ...(news === 'full' && { isRoomFull: true }),
     })
   }
 }

@@ -17,6 +17,7 @@ import type {
   HeardPeer,
   LinkInfo,
   LinkQuality,
+  Lookout,
   Mesh,
   MeshCounters,
   Pace,
@@ -337,6 +338,9 @@ export class Links {
   }
   isSignallingDown(): boolean {
     return this.mesh?.isSignallingDown?.() === true
+  }
+  lookout(): Lookout {
+    return this.mesh?.lookout?.() ?? 'clear'
   }
   /** By `partition`. */
   isCut(): boolean {

@@ -15,7 +15,7 @@ interface Seen {
   readonly links: Pick<Links, 'open' | 'adverts' | 'about'> & Partial<Pick<Links, 'troubles' | 'qualityOf'>>
   readonly configuration: Configuration
   readonly maybeCommitted: boolean
-  /** The outage has outlasted a reload or a restart. A recovery can lose data, so it waits for that. */
+  /** `quorumMissing` was reported. A recovery can lose data, so only then is it advised. */
   readonly isLasting?: boolean
 }
 

@@ -13,6 +13,7 @@ import type { Clock, Pipe, Rendezvous, RendezvousServer, RendezvousSession } fro
 import type { Way } from './attempt.ts'
 import { decodeSignal, encodeSignal, type Signal, type SignalHere } from './introduction.ts'
 import type { KeyedPipe } from './paths/pipes.ts'
+import type { Lookout } from './types.ts'
 
 const firstDelaysMs = [250, 1000, 3000] as const
 const sparingFirstDelaysMs = [1000, 3000, 10_000] as const
@@ -48,8 +49,10 @@ interface RendezvousState {
   readonly host: Rendezvous
   session: RendezvousSession | undefined
   open: boolean
-  /** The best outcome of its attempts so far. */
+  /** The best outcome of its attempts so far. A refusal for a full room counts as opened. */
   past: 'none' | 'failed' | 'opened'
+  /** The server has refused this peer for a full room, and has not accepted it since. */
+  isFull: boolean
   said: number
   nextMs: number
   readonly budget: Budget
@@ -88,6 +91,14 @@ export class Announcer {
     return this.places.some(isRemote) && this.places.every(one => !isRemote(one) || (!one.open && one.past !== 'none'))
   }
 
+  /** What the servers let a peer know that looks for its room. */
+  get lookout(): Lookout {
+    const servers = this.places.filter(isRemote)
+    // Strangers can fill a public place, so that says nothing about the members.
+    if (servers.some(({ host, isFull }) => isFull && host.isPublic !== true)) return 'room-full'
+    return servers.length === 0 || servers.some(({ past }) => past === 'opened') ? 'clear' : 'no-server'
+  }
+
   start(rendezvous: readonly Rendezvous[]): void {
     const { room, self, clock, onState } = this.options
     for (const [way, host] of rendezvous.entries()) {
@@ -98,6 +109,7 @@ export class Announcer {
         session: undefined,
         open: false,
         past: 'none',
+        isFull: false,
         said: 0,
         nextMs: Number.POSITIVE_INFINITY,
         budget,
@@ -110,7 +122,8 @@ export class Announcer {
           if (this.closed) return
           const wasDown = this.isDown
           place.open = state === 'open'
-          if (place.past !== 'opened') place.past = place.open ? 'opened' : 'failed'
+          place.isFull = !place.open && (place.isFull || server?.isRoomFull === true)
+          if (place.past !== 'opened') place.past = place.open || place.isFull ? 'opened' : 'failed'
           place.said = 0
           place.nextMs = place.open ? clock.now() : Number.POSITIVE_INFINITY
           // A rendezvous may report this from within `connect`, before the session is returned.

@@ -45,6 +45,7 @@ import type {
   LinkEnd,
   LinkInfo,
   LinkQuality,
+  Lookout,
   Mesh,
   MeshCounters,
   MeshEvents,
@@ -252,6 +253,10 @@ class RunningMesh implements Mesh, LinkHost {
 
   isSignallingDown(): boolean {
     return this.announcer.isDown
+  }
+
+  lookout(): Lookout {
+    return this.announcer.lookout
   }
 
   advertise(advert: Advert): void {

@@ -126,6 +126,14 @@ export interface MeshEvents {
   onOutage?(): void
 }
 
+/**
+ * Whether a peer that finds no member may conclude that its room is empty.
+ * - `clear`: a server has accepted it, or it names none.
+ * - `no-server`: none of its servers has answered, so it has heard only the tabs of its browser.
+ * - `room-full`: a server has turned it away, so others are in the room.
+ */
+export type Lookout = 'clear' | 'no-server' | 'room-full'
+
 /** A peer that announces itself where members meet, and to which there is no link. */
 export interface HeardPeer {
   readonly id: PeerId
@@ -253,6 +261,7 @@ export interface Mesh {
   reachable(): boolean
   /** See `Announcer.isDown`. */
   isSignallingDown?(): boolean
+  lookout?(): Lookout
   advertise(advert: Advert): void
   /** From now on, refuses peers that only speak older protocol versions. */
   require(version: number): void

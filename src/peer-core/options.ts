@@ -44,6 +44,8 @@ export interface LocalCoreOptions {
   readonly events?: readonly DatabaseEvent[]
   /** Creates the signaling for a join. @throws HarmonyError VALIDATION */
   readonly rendezvous: (join: CoreJoin) => readonly Rendezvous[]
+  /** Prints a warning for the developer. */
+  readonly warn?: (message: string) => void
   /** For `diagnose`. */
   readonly checkServer?: CheckServer
   /** Lets loops of calls pause for the rest of the program. Default: they never pause. */

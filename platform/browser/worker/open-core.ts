@@ -170,6 +170,7 @@ async function assemble(
     shared: request.shared && globalThis.crossOriginIsolated === true && typeof SharedArrayBuffer === 'function',
     ...(slots && { slots, adoption: !request.adopt ? 'none' : request.tabs === 'shared' ? 'sole' : 'voters' }),
     checkServer,
+    warn: message => console.warn(`HarmonyDB: ${message}`),
     mayHaveReplica: kind !== 'memory',
     rendezvous: join => {
       progress.joins()

@@ -224,6 +224,8 @@ export class Life {
         if (effect.as !== 'stopped') return peer.changed()
         this.tellWaiting(false)
         return options.onStopped?.(effect.error)
+      case 'warn':
+        return options.warn?.(effect.message)
       case 'openLinks':
         return peer.openLinks(effect.options, standingIn(this.state.phase)!)
       case 'closeLinks':

@@ -1,6 +1,7 @@
 /** How the client of a signalling server tests its connection and replaces it, in virtual time. */
 import { expect, it } from 'vitest'
 import { decodePipeFrame, encodePipeFrame, type PipeFrame } from '../../../platform/network/pipe-wire.ts'
+import { closeCodes } from '../../../platform/network/signal-wire.ts'
 import { createSocketRendezvous, type SocketLike } from '../../../platform/network/socket-rendezvous.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -37,8 +38,8 @@ class FakeSocket implements SocketLike {
     this.onmessage?.({ data: typeof frame === 'string' ? frame : encodePipeFrame(frame).buffer } as never)
   }
 
-  end(): void {
-    this.onclose?.({} as never)
+  end(code?: number): void {
+    this.onclose?.({ code } as never)
   }
 }
 
@@ -86,6 +87,28 @@ it.each([true, false])('OFFER1: a connection reports once that it has no witness
     if (offers) sockets[0]!.open()
   }
   expect(witnesses).toEqual([undefined])
+})
+
+it('a full room is reported once, also after an outage, and is never open', () => {
+  const { clock, sockets, told } = client()
+  sockets[0]!.end()
+  for (let tries = 1; tries <= 4; tries++) {
+    while (sockets.length === tries) clock.pass(50)
+    sockets[tries]!.open(false)
+    sockets[tries]!.end(closeCodes.roomFull)
+  }
+  expect(told.filter(text => text !== 'pipe ended')).toEqual([
+    'down: the connection to the server was lost',
+    'down: the room is full',
+  ])
+})
+
+it('a server that makes no offer has accepted the client after a second of silence', () => {
+  const { clock, told } = client({ offers: false })
+  clock.pass(990)
+  expect(told).toEqual([])
+  clock.pass(20)
+  expect(told).toEqual(['open: connected'])
 })
 
 it('a probe is one ping, however often it is asked for, and its answer ends it', () => {

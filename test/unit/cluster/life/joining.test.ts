@@ -21,6 +21,7 @@ function joining(first: Sight = {}, options: Partial<PeerJoin> = {}, role: State
   function apply(effect: Effect): void {
     if (effect.type === 'askAdmission') did.push('ask')
     if (effect.type === 'proposeDissolution') did.push(`dissolve into ${effect.into[0]}`)
+    if (effect.type === 'warn') did.push('warn')
     if (effect.type === 'lockFounding') locks.asked++
     if (effect.type === 'unlockFounding') locks.released++
     if (effect.type === 'report') {
@@ -56,6 +57,7 @@ function joining(first: Sight = {}, options: Partial<PeerJoin> = {}, role: State
   tell({ type: 'join', id: 1, options: joinOf(options) })
   return {
     ...{ sight, linked, errors, locks, tell },
+    callers: () => rig.state.callers.length,
     sees: (name: number, ...said: Parameters<typeof advert>) => void linked.set(id(name), advert(...said)),
     /** @returns What the machine has done since the last call. */
     pass(ms: number): string[] {
@@ -70,6 +72,39 @@ const discards = { onConflict: 'discard-local' } as const
 const member = { hasData: true, hasOtherMembers: true, hasLeader: false } as const
 const moved = { ...member, home: { standing: 'member', room: roomHash('s') } } as const
 const left = { ...member, home: { standing: 'left', room: roomHash('r') } } as const
+
+describe('REACH6 a peer', () => {
+  const atHome = { home: { standing: 'member', room: roomHash('r') } } as const
+
+  it('that is turned away founds no room, and says why', () => {
+    const { pass, errors } = joining({ lookout: 'room-full' })
+    expect([pass(29_000), pass(2000)]).toEqual([[], ['TIMEOUT']])
+    expect(errors[0]!.message).toContain('the room is full')
+  })
+
+  it('looks anew once the room has space', () => {
+    const { pass, sight } = joining()
+    pass(1000)
+    sight.lookout = 'room-full'
+    pass(5000)
+    sight.lookout = 'clear'
+    expect([pass(4500), pass(1000)]).toEqual([[], ['enter']])
+  })
+
+  it('with data opens while it is turned away, and goes on looking', () => {
+    const { pass, callers } = joining({ lookout: 'room-full', hasData: true }, background)
+    expect([pass(1500), callers(), pass(60_000)]).toEqual([[], 0, ['TIMEOUT, stays']])
+  })
+
+  it('warns once if it founds a room without a server', () => {
+    expect(joining({ lookout: 'no-server' }).pass(4000).sort()).toEqual(['enter', 'warn'])
+  })
+
+  it.each(['room-full', 'no-server'] as const)('enters its own room, or one that it is to create: %s', lookout => {
+    for (const hasData of [false, true]) expect(joining({ lookout, hasData, ...atHome }).pass(2000)).toEqual(['enter'])
+    expect(joining({ lookout }, { bootstrap: true }).pass(2000)).toEqual(['enter'])
+  })
+})
 
 describe('ROOM1 a newcomer', () => {
   it('founds the room after it has looked and found no member', () => {

@@ -64,6 +64,7 @@ export function viewOf(state: State, sight: Sight, now = 0): View {
     heard: sight.heard ?? [],
     linking: sight.linking ?? 'none',
     isReachable: sight.isReachable ?? true,
+    lookout: sight.lookout ?? 'clear',
     hasFoundingLock: sight.hasFoundingLock ?? false,
     isHeldNearby: sight.isHeldNearby ?? false,
   }

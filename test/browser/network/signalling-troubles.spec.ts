@@ -1,0 +1,98 @@
+/** What tabs do and say while their signalling server is down or full, or their page lacks TLS. */
+import { type BrowserContext, expect, type Page, test } from '@playwright/test'
+import { startSignalingServer } from '../../../platform/node/signaling/server.ts'
+import { secret } from '../../support/room-secret.ts'
+import { type ProgramSite, serveProgram } from '../program-site.ts'
+
+const program = `
+  import { openDatabase } from 'harmonydb'
+  globalThis.told = []
+  globalThis.start = async options => {
+    globalThis.db = await openDatabase({ name: 'shop', ...options })
+    db.cluster.subscribe(({ signalingDown = false }) => told.at(-1) === signalingDown || told.push(signalingDown))
+  }`
+
+test.use({
+  launchOptions: async ({ launchOptions }, use) => {
+    await use({
+      ...launchOptions,
+      args: [...(launchOptions.args ?? []), '--host-resolver-rules=MAP phone.test 127.0.0.1'],
+    })
+  },
+})
+
+let site: ProgramSite
+test.beforeAll(async () => {
+  site = await serveProgram(program)
+})
+test.afterAll(() => site.stop())
+
+async function tab(context: BrowserContext, warnings: string[] = [], url = site.url): Promise<Page> {
+  const page = await context.newPage()
+  page.on('console', message => message.text().startsWith('HarmonyDB') && warnings.push(message.text()))
+  await page.goto(url)
+  await expect(page).toHaveTitle('done')
+  return page
+}
+
+const run = (page: Page, name: string, ...args: unknown[]): Promise<unknown> =>
+  page.evaluate(`${name}(...${JSON.stringify(args)})`)
+
+async function stoppedServer() {
+  const server = await startSignalingServer({ port: 0 })
+  await server.close()
+  return server
+}
+
+test('all tabs of a database show an outage of signalling, and its end', async ({ context }) => {
+  const { url, port } = await stoppedServer()
+  const tabs = [await tab(context), await tab(context)]
+  for (const page of tabs) await run(page, 'start')
+  await run(tabs[1]!, 'db.cluster.share', { via: url })
+  for (const page of tabs) await expect.poll(() => page.evaluate('told')).toEqual([false, true])
+  const server = await startSignalingServer({ port })
+  for (const page of tabs) await expect.poll(() => page.evaluate('told')).toEqual([false, true, false])
+  await server.close()
+})
+
+test('REACH6 only the tab that creates a new room without its server warns', async ({ context }) => {
+  const [down, up] = [await stoppedServer(), await startSignalingServer({ port: 0 })]
+  const warnings: string[] = []
+  async function join(room: string, options: object): Promise<Page> {
+    const page = await tab(context, warnings)
+    await run(page, 'start', { name: room, tabs: 'separate' })
+    await run(page, 'db.cluster.join', { room, secret, ...options })
+    return page
+  }
+  await join('no server', {})
+  await join('one is up', { signaling: [down.url, up.url] })
+  await join('asked for', { signaling: down.url, bootstrap: true })
+  await run(await join('returns', { signaling: up.url }), 'db.close')
+  await join('returns', { signaling: down.url })
+  await join('unseen', { signaling: down.url })
+  const second = await join('unseen', { signaling: down.url })
+  expect(await run(second, 'db.cluster.members')).toHaveLength(2)
+  expect(warnings).toEqual([expect.stringMatching(/"unseen".*bootstrap.*link/)])
+  await up.close()
+})
+
+test('REACH6 a tab that is turned away from a full room creates none', async ({ browser, context }) => {
+  const server = await startSignalingServer({ port: 0, connectionsPerRoomMax: 1 })
+  const join = { room: 'full', secret, signaling: server.url }
+  const other = await browser.newContext()
+  const [first, late] = [await tab(other), await tab(context)]
+  await run(first, 'start', { cluster: join })
+  await run(late, 'start')
+  await expect(run(late, 'db.cluster.join', { ...join, timeoutMs: 5000 })).rejects.toThrow(/the room is full/)
+  await other.close()
+  await server.close()
+})
+
+test('a page of plain HTTP is told to use HTTPS, and works in memory', async ({ context }) => {
+  const page = await tab(context, [], site.url.replace('127.0.0.1', 'phone.test'))
+  for (const options of [{}, { tabs: 'separate' }, { worker: false }, { storage: 'indexeddb' }, { storage: 'opfs' }])
+    await expect(run(page, 'start', options), JSON.stringify(options)).rejects.toThrow(/over https or from localhost/)
+  await run(page, 'start', { storage: 'memory' })
+  await run(page, 'db.put', 'a', 1)
+  expect(await run(page, 'db.get', 'a')).toBe(1)
+})
