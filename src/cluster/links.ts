@@ -271,14 +271,19 @@ export class Links {
    * way says first that it is a newcomer.
    */
   get hasRival(): boolean {
-    return this.rivals.length > 0
+    const own = this.host.cluster()
+    return [...this.latest.values()].some(said => said.standing === 'member' && said.hasData && said.cluster !== own)
   }
 
-  /** The clusters for which `hasRival` holds. */
-  get rivals(): readonly ClusterId[] {
-    const own = this.host.cluster()
-    const isRival = (said: Advert): boolean => said.standing === 'member' && said.hasData && said.cluster !== own
-    return [...this.latest.values()].filter(isRival).map(({ cluster }) => cluster)
+  /**
+   * Whether this cluster has data and is still in the room, as far as this peer knows. The last
+   * advert of a member that leaves can get lost. So once one peer of the cluster has given way,
+   * only linked members count.
+   */
+  isInRoom(cluster: ClusterId): boolean {
+    const all = [...this.latest].filter(([, said]) => said.cluster === cluster)
+    const isLeaving = all.some(([, { standing }]) => standing === 'newcomer')
+    return all.some(([id, said]) => said.standing === 'member' && said.hasData && (!isLeaving || this.known.has(id)))
   }
 
   /** What a peer last said about itself; undefined if this one has never been linked to it. */

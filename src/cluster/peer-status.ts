@@ -23,8 +23,8 @@ export function isInConflict(
 ): boolean {
   const reported = roomPhaseIn(phase)?.visit.reported
   if (reported === undefined || reported.length === 0 || !links.open) return false
-  const rivals = [...links.rivals, witness.view?.log?.cluster]
-  return rivals.some(other => other !== undefined && other !== cluster && reported.includes(other))
+  const isThere = (other: string): boolean => other === witness.view?.log?.cluster || links.isInRoom(other as ClusterId)
+  return reported.some(other => other !== cluster && isThere(other))
 }
 
 function votesOf(links: Links, configuration: Configuration): Pick<PeerStatus, 'servers' | 'essential'> {

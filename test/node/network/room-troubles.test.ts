@@ -19,7 +19,13 @@ const room = { room: 'troubles', secret: generateSecret() }
 /** `told` has each change that a subscriber has seen. */
 async function peer(shown: 'signalingDown' | 'roomConflict') {
   const events: DatabaseEvent[] = []
-  const db = await open({ name: 'troubles', storage: 'memory', onEvent: event => events.push(event) })
+  const linked = new Set<string>()
+  function onEvent(event: DatabaseEvent): void {
+    events.push(event)
+    if (event.type === 'member' && event.change === 'connected') linked.add(event.id)
+    if (event.type === 'member' && event.change === 'disconnected') linked.delete(event.id)
+  }
+  const db = await open({ name: 'troubles', storage: 'memory', onEvent })
   toClose.push(() => db.close())
   const told: (boolean | undefined)[] = [undefined]
   db.cluster.subscribe(status => {
@@ -27,7 +33,7 @@ async function peer(shown: 'signalingDown' | 'roomConflict') {
   })
   const shows = (value: true | undefined) => until(() => told.at(-1) === value, `${shown} is ${value}`)
   const outages = () => events.filter(event => event.type === 'signaling' && event.state === 'down').length
-  return { db, told, shows, outages, events }
+  return { db, told, shows, outages, linked }
 }
 
 describe('signalingDown', () => {
@@ -111,6 +117,8 @@ describe('roomConflict', () => {
     expect(all.map(({ told }) => told)).toEqual(all.map(() => [undefined]))
     await server({ port: common.port })
     await Promise.all(all.map(({ shows }) => shows(true)))
+    // A peer that leaves amid a handshake cannot tell the other side.
+    await until(() => all.every(({ linked }) => linked.size === 3), 'all links')
     return { kept, given, all }
   }
 
@@ -123,14 +131,20 @@ describe('roomConflict', () => {
     expect(all.map(({ told }) => told)).toEqual(all.map(() => [undefined, true, undefined]))
   })
 
+  it('ends although a member of the other database was offline when that gave way', async () => {
+    const { kept, given } = await rivals()
+    const [first, second] = given.peers
+    await second.db.close()
+    await first.db.cluster.leave()
+    await Promise.all(kept.peers.map(({ shows }) => shows(undefined)))
+    expect(kept.peers.map(({ db }) => db.cluster.status().roomConflict)).toEqual([undefined, undefined])
+  })
+
   it('outlasts the links to the other database, but not a leave', async () => {
     const { kept, given } = await rivals()
-    const [, { db, shows, events }] = kept.peers
-    const absent = given.peers.map(other => other.db.cluster.status().self)
-    const isGone = (id: string) =>
-      events.some(event => event.type === 'member' && event.id === id && event.change === 'disconnected')
+    const [, { db, shows, linked }] = kept.peers
     for (const other of given.peers) await other.db.close()
-    await until(() => absent.some(isGone), 'the end of the links')
+    await until(() => linked.size === 1, 'the end of the links')
     expect(db.cluster.status().roomConflict).toBe(true)
     await db.cluster.leave()
     await db.cluster.join(kept.join)
