@@ -57,14 +57,12 @@ export class Reconciler {
     const status = group.replica?.status()
     const model = home.replica?.status()
     if (status?.role !== 'leader' || status.transferee !== undefined || model === undefined) return
-    // Without another voter, this peer has to wait until space 0 has one, and follow.
-    const isSoleVoter = votesAlone(model.configuration, this.host.self)
-    const handsOver = this.host.departure() !== 'no' && !isSoleVoter && !status.changePending
+    const hasFollowed = hasSameMembers(status.configuration, model.configuration)
+    // A leader that departs follows first. If its heirs depart too, none of them would ever do so.
+    const handsOver = this.host.departure() !== 'no' && hasFollowed && !status.changePending
     if (handsOver && group.replica?.transferLeadership() === true) return
     if (this.isOutOfTouch()) return this.giveUp(group)
-    // PILOT12. A sole voter can take back a promotion that is still pending in this group.
-    const mayChange = !model.changePending && (!status.changePending || isSoleVoter)
-    if (mayChange && !hasSameMembers(status.configuration, model.configuration)) this.follow(group, status)
+    if (!hasFollowed && this.mayFollow(status, model)) this.follow(group, status)
     else this.passOn(group, status)
   }
 
@@ -80,6 +78,11 @@ export class Reconciler {
     return true
   }
 
+  /** PILOT12. Only a sole voter can take back a promotion that is still pending in the group. */
+  private mayFollow(status: RaftStatus, model: RaftStatus): boolean {
+    return !model.changePending && (!status.changePending || votesAlone(model.configuration, this.host.self))
+  }
+
   private follow(group: Group, { term }: RaftStatus): void {
     if (this.asking.has(group)) return
     this.asking.add(group)
@@ -91,10 +94,9 @@ export class Reconciler {
       const model = home.replica?.status()
       if (error !== undefined || replica === undefined || model === undefined) return
       // RECON1
-      if (status?.role !== 'leader' || status.term !== term || model.changePending) return
+      if (status?.role !== 'leader' || status.term !== term || !this.mayFollow(status, model)) return
       const { voters, learners } = model.configuration
       if (hasSameMembers(status.configuration, model.configuration)) return
-      if (status.changePending && !votesAlone(model.configuration, self)) return
       approach(replica, status, { voters, learners }, id => id !== self && this.host.isLinked(id))
     })
   }

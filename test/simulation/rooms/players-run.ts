@@ -223,6 +223,9 @@ class Table {
     const others = random.shuffle(this.players.filter(player => player !== last))
     for (const player of others.slice(0, random.between(1, others.length))) {
       await cluster.run(this.stop(player, random.pick(['close', 'close', 'leave'])))
+      // Until the others hear of it, they act as if they went in the same instant.
+      const { id } = insideOf(player.peer)!
+      await this.waitFor(() => !this.in('playing').some(({ peer }) => insideOf(peer)!.links.adverts.has(id)), 5000)
       await this.waitFor(() => false, random.pick([0, 0, 100, 3000]))
     }
     await this.expectMove(random.pick(this.in('playing')), 'law 4')
