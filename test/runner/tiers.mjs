@@ -170,12 +170,12 @@ export const gated = {
   conformance: { without: 'database-local database-space queries/queries ways/local ways/mutations' },
   package: { without: 'bundlers doc-comments git-url image linked rule-types traces' },
   browser: {
-    only: 'api/conformance examples/examples live/live releases/released*',
+    only: 'api/conformance examples/examples examples/separate-browsers live/live releases/released*',
   },
   demo: { only: 'demo/demo-bank demo/demo-steps' },
   chromium: { only: 'api/blobs tabs/tabs' },
   firefox: { only: 'examples/manual storage/storage tabs/tabs' },
   webkit: { only: 'examples/manual storage/storage tabs/tabs' },
-  'apps-chromium': { only: 'booking' },
+  'apps-chromium': { only: 'booking game' },
   'apps-firefox': { only: '' },
 }
