@@ -199,6 +199,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a leader that was not the only voter takes all votes over a pending change',
+    seed: 22,
     inModel: 'runHandOvers',
     file: 'src/raft/leader.ts',
     edits: [['votesAlone(lastCommitted, id) && isPair', 'isPair']],
