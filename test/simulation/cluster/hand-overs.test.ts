@@ -59,6 +59,21 @@ describe('PILOT12 of two members that close together, one can go on alone', () =
     await goOn(cluster, peers[0])
   })
 
+  it.each([40, 200, 220])('a space gets its new voter, although that one reloads after %i ms', async afterMs => {
+    const { cluster, peers } = await roomOf(1, ['auto', 'auto'], 'tab')
+    const [leader, heir] = peers
+    await cluster.run(leader.db.space('board').put('move', 1))
+    await cluster.advance(500)
+    const closing = leader.db.close()
+    await cluster.advance(afterMs)
+    heir.crash('kept')
+    await cluster.advance(300)
+    await heir.open()
+    await cluster.run(Promise.all([closing, heir.enter()]))
+    await cluster.advance(3000)
+    await cluster.run(heir.db.space('board').put('move', 2))
+  })
+
   it('the leader takes a space back too, if its heir is killed before it has the vote there', async () => {
     const { cluster, peers } = await roomOf(1, ['auto', 'auto'])
     const [leader, heir] = peers
@@ -145,16 +160,30 @@ describe('PILOT13 a learner', () => {
     expect([...peers, late].map(votes)).toEqual([false, false, true])
   })
 
-  it('votes if it is promoted, and again no more once it has restarted', async () => {
+  it('keeps a vote that an administrator has given it, also as the leader', async () => {
     const { cluster, peers } = await roomOf(1, ['auto', 'learner', 'auto'])
-    await cluster.run(peers[0].db.cluster.promote(insideOf(peers[1])!.id))
-    await cluster.advance(10_000)
-    expect(peers.map(votes)).toEqual([true, true, true])
-    peers[1].crash()
-    await peers[1].open()
-    await peers[1].join({ role: 'learner' })
-    await cluster.advance(3000)
-    expect(votes(peers[1])).toBe(false)
+    const [first, learner] = peers
+    await cluster.run(first.db.cluster.promote(insideOf(learner)!.id))
+    for (const [from, to] of [
+      [first, peers[2]!],
+      [peers[2]!, learner],
+    ] as const) {
+      await cluster.run(from.db.cluster.transferLeadership(insideOf(to)!.id))
+      await cluster.advance(10_000)
+      expect(peers.map(votes)).toEqual([true, true, true])
+      expect(to.db.cluster.status().role).toBe('leader')
+    }
+  })
+
+  it('loses the vote that it had before it restarted with this role', async () => {
+    for (const seed of [1, 2, 3, 4]) {
+      const { cluster, peers } = await roomOf(seed, ['auto', 'auto', 'auto'])
+      peers[1].crash()
+      await peers[1].open()
+      await peers[1].join({ role: 'learner' })
+      await cluster.advance(3000)
+      expect(votes(peers[1])).toBe(false)
+    }
   })
 
   it('stays removed', async () => {
