@@ -161,6 +161,7 @@ test('two browsers and a bot play, wait for each other, and quit @once', async (
     await status(second, ready)
     await quit(ada)
     for (const tab of [ada, second]) await status(tab, quitted)
+    await answers(ada, '')
     await claim(bob, 8)
     await shown({ 8: 'Bob', 13: 'Bot' }, bob)
 
