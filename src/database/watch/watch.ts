@@ -148,7 +148,7 @@ const isAborted = (signal: AbortSignalLike | undefined): boolean => signal?.abor
 
 /** @throws INVALID_KEY, VALIDATION, TOO_LARGE */
 function rangesOf(target: Range | readonly Key[]): readonly ByteRange[] {
-  const isKey = typeof target !== 'object' || ArrayBuffer.isView(target) || target instanceof Date
+  const isKey = typeof target !== 'object' || ArrayBuffer.isView(target)
   if (target !== undefined && isKey) {
     const forms = "watch(['game']) for the key 'game', watch([['game', 7]]) for the key ['game', 7]"
     const message = `watch takes a list of keys or a range, not a single key: write ${forms}, or watch({ prefix: 'game' })`
