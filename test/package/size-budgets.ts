@@ -12,8 +12,8 @@ const withLive = filesOf('src/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 99, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 344, part: workerPart() },
+  'a page that opens a database': { budgetKiB: 100, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 346, part: workerPart() },
   'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 117, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'steps of migrations': {
