@@ -94,17 +94,18 @@ export const gated = {
       backups/backup-takeover-window backups/imports backups/replacing-import backups/verify-backup
       cells/cell cells/cell-* cells/room-changes
       cluster/comebacks cluster/copies cluster/damaged-* cluster/endurance cluster/forks cluster/lives
-      cluster/membership cluster/declared-servers
+      cluster/membership cluster/declared-servers cluster/hand-overs
       cluster/lost-* cluster/missing-quorum cluster/old-* cluster/servers cluster/survivors cluster/suspended
       collections/collections collections/totals
       drafts/draft-batches drafts/draft-records drafts/offline-apps drafts/restored-outbox drafts/rules
       drafts/direct-order drafts/draft-authors drafts/drafts-of-rooms
       drafts/drafts-of-former-data drafts/screen drafts/withdrawn-uploads
+      drafts/held-drafts drafts/kept-mutators drafts/typing
       guests/guest-intents guests/guest-live guests/guest-plans guests/guest-screen guests/guests
       guests/pipelined-writes guests/slow-*
       hosts/host hosts/host-full-disk hosts/host-kills
       integrations/bindings-field
-      laws/document-laws laws/rule-laws laws/step-laws
+      laws/document-laws laws/rule-laws laws/step-laws laws/strict-rule-laws
       lifetime/lifetime lifetime/lifetime-mutations lifetime/other-plans
       live/lasting-watches live/slow-* live/watch-all live/watches
       members/member-forks members/member-traffic members/members
@@ -118,7 +119,7 @@ export const gated = {
       simulator/faults simulator/own-tests simulator/plans simulator/trace
       spaces/dropped-spaces spaces/groups spaces/late-spaces spaces/lost-* spaces/spaces
       storage/damaged-* storage/full-disk
-      tabs/adoption tabs/busy-tabs tabs/moving-adopters tabs/old-* tabs/reloads tabs/shared-tabs
+      tabs/adoption tabs/busy-tabs tabs/last-tab tabs/moving-adopters tabs/old-* tabs/reloads tabs/shared-tabs
       tabs/shared-tabs-writes tabs/successors tabs/tab-* tabs/tabs
       timers/host-timers timers/timers
       transactions/across-spaces transactions/additions transactions/locks
@@ -133,6 +134,7 @@ export const gated = {
       backups/host-backup* backups/import-columns backups/import-documents backups/import-forms backups/import-order
       bench/bench
       cells/cell
+      cluster/servers-option
       cli/cli cli/cli-bench cli/cli-documents cli/cli-host* cli/cli-input cli/cli-output cli/cli-past cli/cli-rooms
       cli/cli-serve cli/cli-simulate cli/cli-workloads cli/serve-app-errors
       collections/new-collections collections/operators
@@ -152,6 +154,7 @@ export const gated = {
       releases/released-tickets releases/released-upgrade releases/released-words
       rooms/share
       rules/empty-claims rules/missing-claims rules/rule-limits rules/rules-file rules/strict-entry
+      rules/strict-lookups rules/strict-write-rules
       storage/damage storage/failing-calls storage/full-disk storage/held-states storage/history-option
       storage/databases storage/log-* storage/storage-gone
       threads/pool-writers threads/readers threads/threads threads/writers
@@ -176,6 +179,6 @@ export const gated = {
   chromium: { only: 'api/blobs tabs/tabs' },
   firefox: { only: 'examples/manual storage/storage tabs/tabs' },
   webkit: { only: 'examples/manual storage/storage tabs/tabs' },
-  'apps-chromium': { only: 'booking game' },
+  'apps-chromium': { only: 'booking' },
   'apps-firefox': { only: '' },
 }
