@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
   asJavaScript,
   type Example,
+  examplesIn,
   examplesOf,
   type Manual,
   missing,
@@ -54,7 +55,15 @@ function problemsOf(project: string, files: readonly (Example & { path: string }
   })
 }
 
-export function testManual(manual: Manual): void {
+/** A command stands alone. One that serves also uses the files and commands of its page. */
+function inputsOf(manual: Manual, { kind, place, text }: Example): string {
+  if (kind === 'sh') return text
+  const page = place.split(':')[0]!
+  return JSON.stringify([text, examplesIn(page, manual[page]!).map(block => [block.kind, block.text])])
+}
+
+/** @param later Manuals that are tested, too. A script that one of them has is not run twice. */
+export function testManual(manual: Manual, later: readonly Manual[] = []): void {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'harmonydb-examples-')))
   const programs = examplesOf(manual, 'ts', 'ts page', 'ts tab', 'ts tabs', 'ts browsers', 'ts guest', 'ts file').map(
     (example, at) => ({
@@ -65,6 +74,10 @@ export function testManual(manual: Manual): void {
   const scripts = examplesOf(manual, 'sh', 'sh serves')
     .filter(usesPackage)
     .map((example, at) => ({ ...example, at }))
+  const runLater = new Set(
+    later.flatMap(other => examplesOf(other, 'sh', 'sh serves').map(script => inputsOf(other, script))),
+  )
+  const unseen = scripts.filter(script => !runLater.has(inputsOf(manual, script)))
   const beside = examplesOf(manual, 'sh beside')
 
   const file = (at: number, extension: string): string => join(folder, `example-${at}`, `main.${extension}`)
@@ -130,7 +143,7 @@ export function testManual(manual: Manual): void {
     })
   })
 
-  describe('examples for a shell', () => {
+  describe.skipIf(unseen.length === 0)('examples for a shell', () => {
     const environment = environmentIn(folder)
     const directory = (at: number): string => {
       const path = join(folder, `script-${at}`)
@@ -138,7 +151,7 @@ export function testManual(manual: Manual): void {
       return path
     }
 
-    for (const { at, kind, place, text } of scripts) {
+    for (const { at, kind, place, text } of unseen) {
       if (kind === 'sh') {
         it(`${place} succeeds`, () => {
           // One seed shows that the command is valid; `harmonydb simulate` has its own tests.
