@@ -32,6 +32,7 @@ import {
 } from './machine.ts'
 import { Opener } from './opener.ts'
 import { type Asking, type OutgoingWrite, Requests, type RequestsLink } from './pending-requests.ts'
+import { Refill } from './refill.ts'
 import { SeenHistory } from './seen-history.ts'
 import { Silence } from './silence.ts'
 import { tokenSource } from './token.ts'
@@ -83,6 +84,7 @@ export class HostLink implements RequestsLink {
   /** CHUNK3: the clock for everything that waits for the host. */
   readonly timeouts: PausableClock
   readonly failedUploads: FailedUploads
+  readonly refill = new Refill({ now: () => this.timeouts.now() })
   private readonly options: HostLinkOptions
   private readonly events: LinkEvents
   private readonly requests: Requests
@@ -215,7 +217,7 @@ export class HostLink implements RequestsLink {
     if (this.isClosed) return Promise.reject(databaseClosed())
     if (this.problem?.retryable === false) return Promise.reject(this.problem)
     if (asking.connectionId !== undefined && !this.isOnline(asking.connectionId)) return Promise.reject(lost())
-    return this.requests.add(type, request, asking) as Promise<Answer & { readonly type: T }>
+    return this.requests.add(type, request, this.refill.withWait(asking)) as Promise<Answer & { readonly type: T }>
   }
 
   /** Sends a request without an answer, if its connection is still online. */

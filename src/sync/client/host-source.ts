@@ -6,6 +6,7 @@ import { type ErrorCode, HarmonyError, isHarmonyError } from '../../base/errors.
 import { withResync } from '../../core-ports/cursor.ts'
 import { EntryReader, isPacked, type PackedEntries } from '../../core-ports/entries.ts'
 import { readDefaults } from '../../core-ports/options.ts'
+import { endsWithin } from '../../core-ports/pause.ts'
 import type {
   Backend,
   CorePage,
@@ -49,6 +50,10 @@ interface Position {
   rights: number | undefined
 }
 
+type Timed = { readonly timeoutMs: number }
+/** Sends a request. A repeated one gets the time that is left. */
+type Ask<O extends Timed, T> = (options: O) => Promise<T>
+
 const locally: CoreReadOptions = { ...readDefaults, consistency: 'local' }
 const againMs = 500
 /** How long other reads of a snapshot wait for a limit. By default, hosts keep one for 10 s. */
@@ -63,8 +68,8 @@ export class HostSource implements Source {
   private readonly limiter: ReadLimiter
   /** The snapshots of live results, by name. */
   private readonly snapshots = new Map<string | undefined, SnapshotReads>()
-  /** The versions of the snapshots whose owners can start again in a new one, by name. */
-  private readonly versions = new Map<string | undefined, number>()
+  /** The snapshots whose owners can start again in a new one, by name. */
+  private readonly restartable = new Map<string | undefined, { readonly version: number; keysRead: number }>()
   /** The last snapshot, if it expired before its reads were done. */
   private unfinished: SnapshotReads | undefined
   /** The newest version that the app has been shown, and its timeline. */
@@ -135,16 +140,18 @@ export class HostSource implements Source {
     const outbox = keys.length === 1 ? outboxOf(keys[0]!) : undefined
     const { snapshot } = options
     if (outbox !== undefined)
-      return watermarkEntry(keys[0]!, await this.paced(snapshot, () => this.done(outbox, options)))
-    const ask = (some: readonly Uint8Array[]) => this.askForKeys(some, options)
-    return this.snapshots.get(snapshot)?.getMany(keys, ask) ?? this.paced(snapshot, () => ask(keys))
+      return watermarkEntry(keys[0]!, await this.paced(snapshot, options, left => this.done(outbox, left)))
+    return (
+      this.snapshots.get(snapshot)?.getMany(keys, some => this.askForKeys(some, options)) ??
+      this.paced(snapshot, options, left => this.askForKeys(keys, left))
+    )
   }
 
   scan(request: CoreScan): Promise<CorePage> {
     const snapshot = request.snapshot ?? request.continuation?.snapshot
-    const ask = () => this.askForPage(request)
-    const reading = this.snapshots.get(snapshot)?.scan(request, ask) ?? this.paced(snapshot, ask)
-    const version = this.versions.get(snapshot)
+    const ask = (left = request) => this.askForPage(left)
+    const reading = this.snapshots.get(snapshot)?.scan(request, ask) ?? this.paced(snapshot, request, ask)
+    const version = this.restartable.get(snapshot)?.version
     if (version === undefined || request.from === undefined || !isRow(request.from)) return reading
     return reading.catch(async error => {
       // During a migration, a query is planned as a scan of all documents. The host defers that
@@ -157,17 +164,36 @@ export class HostSource implements Source {
 
   /** When the host's catalog has changed last. 0 if the host does not tell. */
   private async catalogVersion(snapshot: string | undefined, { timeoutMs }: CoreScan): Promise<number> {
-    const ask = () => this.askForKeys([catalogRow], { ...locally, timeoutMs })
-    const entries = await this.paced(snapshot, ask).catch(() => undefined)
+    const ask = (options: CoreReadOptions) => this.askForKeys([catalogRow], options)
+    const entries = await this.paced(snapshot, { ...locally, timeoutMs }, ask).catch(() => undefined)
     const entry = entries && new EntryReader(entries)
     return entry?.next() ? entry.timestamp() : 0
   }
 
-  /** Waits for rate limits. A read without a snapshot fails at once instead. */
-  private paced<T>(snapshot: string | undefined, ask: () => Promise<T>): Promise<T> {
-    if (snapshot === undefined) return ask()
+  /** Waits for rate limits. A read without a snapshot is `plain`. */
+  private paced<O extends Timed, T>(snapshot: string | undefined, options: O, ask: Ask<O, T>): Promise<T> {
+    if (snapshot === undefined) return this.plain(options, ask)
     const endMs = this.link.timeouts.now() + patienceMs
-    return this.snapshots.get(snapshot)?.paced(ask) ?? this.limiter.read(ask, () => this.link.timeouts.now() < endMs)
+    const once = () => ask(options)
+    return this.snapshots.get(snapshot)?.paced(once) ?? this.limiter.read(once, () => this.link.timeouts.now() < endMs)
+  }
+
+  /** Fails at once at a rate limit, except during a `Refill`. */
+  private async plain<O extends Timed, T>(options: O, ask: Ask<O, T>): Promise<T> {
+    const { timeouts, refill } = this.link
+    const endMs = timeouts.now() + options.timeoutMs
+    const leftMs = () => Math.ceil(endMs - timeouts.now())
+    const mayRepeat = (error: unknown) =>
+      limitOf(error) === 'requestsPerSecond' && Math.min(leftMs(), refill.leftMs) > 0
+    try {
+      return await ask(options)
+    } catch (refusal) {
+      if (!mayRepeat(refusal)) throw refusal
+      const again = () => (leftMs() > 0 ? ask({ ...options, timeoutMs: leftMs() }) : Promise.reject(refusal))
+      const reading = this.limiter.read(again, mayRepeat)
+      if (await endsWithin(timeouts, leftMs(), reading)) return reading
+      throw refusal
+    }
   }
 
   /** Runs a request of live results. Waits for rate limits; a failed `token` is transient. */
@@ -192,6 +218,11 @@ export class HostSource implements Source {
     })
     this.see(answer.version)
     if (answer.entries.count !== keys.length) throw wrongAnswer()
+    const held = this.restartable.get(options.snapshot)
+    if (held !== undefined) {
+      held.keysRead += keys.length
+      this.link.refill.onRead(held.keysRead)
+    }
     return answer.entries
   }
 
@@ -236,7 +267,7 @@ export class HostSource implements Source {
   }
 
   async snapshot(options: CoreReadOptions): Promise<CoreSnapshot> {
-    if (options.isLive !== true) return this.hold(options)
+    if (options.isLive !== true) return this.plain(options, left => this.hold(left))
     const snapshot = await this.forLive(() => this.hold(options))
     const askForPages = (pages: readonly FirstPage[]) => this.askForPages(snapshot, pages, options.timeoutMs)
     const isShared = this.link.last?.about?.live === true
@@ -257,14 +288,14 @@ export class HostSource implements Source {
     const { state, version } = await this.link.ask('state', number => ({ type: 'hold', number, at }), { timeoutMs })
     this.see(version)
     const name = nameOf(state, this.link)
-    if (options.isWhole !== true) this.versions.set(name, version)
+    if (options.isWhole !== true) this.restartable.set(name, { version, keysRead: 0 })
     return { name, version: versionOf(version as never) }
   }
 
   release(snapshot: string): void {
     const reads = this.snapshots.get(snapshot)
     this.snapshots.delete(snapshot)
-    this.versions.delete(snapshot)
+    this.restartable.delete(snapshot)
     if (reads?.state === 'expired') this.unfinished = reads
     if (reads !== undefined) reads.state = 'released'
     const { state, connectionId } = stateOf(snapshot)
@@ -277,8 +308,8 @@ export class HostSource implements Source {
       throw new HarmonyError('VALIDATION', `since must be a version of this database, not "${since.slice(0, 40)}"`)
     const { link } = this
     const position: Position = { since: after, history: link.history, rights: undefined }
-    const patiently = (open: () => Promise<Cursor>) => (isLive ? this.forLive(open) : open())
-    const first = await patiently(() => this.openWatch(ranges, position, timeoutMs))
+    const open = (left = { timeoutMs }) => this.openWatch(ranges, position, left.timeoutMs)
+    const first = await (isLive ? this.forLive(open) : this.plain({ timeoutMs }, open))
     // A screen knows under which rights it has read its rows.
     const mayBeStale = after !== undefined && after <= this.rightsAt && splitWatermark(ranges).key === undefined
     return new ResumingCursor(mayBeStale ? withResync(first) : first, {

@@ -98,6 +98,42 @@ describe('a user', () => {
     await waiting
   })
 
+  describe('that has read 5,000 keys', () => {
+    async function readMany(from: Pick<Database, 'getMany'>): Promise<void> {
+      for (let page = 0; page < 5; page++) await from.getMany(Array.from({ length: 1000 }, (_, at) => [page, at]))
+    }
+    /** The refusals of more reads than the host allows at once. */
+    async function flood(db: Database, timeoutMs?: number): Promise<unknown[]> {
+      const reads = await Promise.allSettled(Array.from({ length: 60 }, (_, at) => db.get(at, { timeoutMs })))
+      return reads.flatMap(read => (read.status === 'rejected' ? [read.reason] : []))
+    }
+
+    it('in a transaction waits for its requests with reads, writes, snapshots and watches', async () => {
+      await start({ requestsBurst: 20, requestsPerSecond: 100 })
+      const db = await user('ada')
+      await db.transaction(readMany)
+      const watched = db.watch({ prefix: ['w'] }).next()
+      const [refusals] = await Promise.all([flood(db), db.put('b', 1), db.snapshot()])
+      expect(refusals).toEqual([])
+      const writing = setInterval(() => void host.db.put(['w', 1], 1), 20)
+      await watched.finally(() => clearInterval(writing))
+    })
+
+    it('in a transaction waits only within timeoutMs', async () => {
+      await start({ requestsBurst: 60, requestsPerSecond: 20 })
+      const db = await user('ada')
+      await db.transaction(readMany)
+      expect(await flood(db, 200)).toContainEqual(expect.objectContaining({ code: 'TIMEOUT' }))
+    })
+
+    it('in its own snapshot is refused at once', async () => {
+      await start({ requestsBurst: 60, requestsPerSecond: 20 })
+      const db = await user('ada')
+      await readMany(await db.snapshot())
+      expect(await flood(db)).toContainEqual(expect.objectContaining(over('requestsPerSecond')))
+    })
+  })
+
   it('is told which limit a value exceeds', async () => {
     await start({ valueBytes: 100 })
     await expect((await user('ada')).put('a', text)).rejects.toMatchObject({ ...over('valueBytes'), code: 'TOO_LARGE' })
