@@ -170,7 +170,7 @@ export function storageError(cause: unknown, doing: string): HarmonyError {
   if (outOfSpace.has(systemCode(cause))) {
     return new HarmonyError(
       'QUOTA',
-      `no space was left while ${doing}: free some; a database that is open then continues by itself (${reason})`,
+      `no space was left while ${doing}: free 8 MiB outside the database, because deleting keys needs space too; a database that is open then continues by itself (${reason})`,
       { cause },
     )
   }

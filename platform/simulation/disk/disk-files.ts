@@ -67,7 +67,7 @@ abstract class OpenFile {
     if (growing && this.host.refusesGrowth()) {
       this.death = new HarmonyError(
         'QUOTA',
-        `no space is left for ${this.name}: free some, then open the database again`,
+        `no space is left for ${this.name}: free some; a database that is open then continues by itself`,
       )
     }
     return this.death === undefined

@@ -15,11 +15,13 @@
  * database, the browser's storage process dies, or its page enters the back/forward cache. Then
  * every call fails with STORAGE_LOST, and the owner has to reopen the database.
  */
+
 import { type DBSchema, type IDBPDatabase, type IDBPTransaction, openDB } from 'idb'
 import { AssertionError } from '../../../../../src/base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../../../../src/base/errors.ts'
 import { abort, endingWithPage, onPageCached } from '../../../../network/page-cached.ts'
 import { waitingFor } from '../../progress.ts'
+import { quotaError } from '../quota-error.ts'
 import { connecting } from './connecting.ts'
 
 /** A get of 60 KiB takes 265 µs, one of 128 KiB 970 µs. */
@@ -199,10 +201,7 @@ function openError(cause: unknown, name: string): HarmonyError {
 
 function storageError(cause: unknown, doing: string): HarmonyError {
   const reason = cause instanceof Error || cause instanceof DOMException ? cause.message : String(cause)
-  if (nameOf(cause) === 'QuotaExceededError') {
-    const message = `the storage quota of this site is used up (while ${doing}); free some space, then open the database again`
-    return new HarmonyError('QUOTA', message, { cause })
-  }
+  if (nameOf(cause) === 'QuotaExceededError') return quotaError(doing, cause)
   return new HarmonyError('STORAGE_LOST', `IndexedDB failed while ${doing}: ${reason}; open the database again`, {
     cause,
   })

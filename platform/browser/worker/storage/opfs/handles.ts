@@ -5,8 +5,10 @@
  * A file has at most one synchronous handle. After a realm has died, its handle may be released a
  * little later than its Web Lock, so opening retries for a while.
  */
+
 import { HarmonyError, isHarmonyError } from '../../../../../src/base/errors.ts'
 import { noteWork, waitingFor } from '../../progress.ts'
+import { quotaError } from '../quota-error.ts'
 
 const openWaitMsMax = 3000
 const openRetryMs = 20
@@ -14,13 +16,7 @@ const openRetryMs = 20
 export function opfsError(cause: unknown, doing: string): HarmonyError {
   if (isHarmonyError(cause)) return cause
   const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause)
-  if (cause instanceof DOMException && cause.name === 'QuotaExceededError') {
-    return new HarmonyError(
-      'QUOTA',
-      `${doing} failed: the storage quota of this site is used up; free some space, then open the database again`,
-      { cause },
-    )
-  }
+  if (cause instanceof DOMException && cause.name === 'QuotaExceededError') return quotaError(doing, cause)
   return new HarmonyError('STORAGE_LOST', `${doing} failed (${what}); open the database again`, { cause })
 }
 
@@ -70,7 +66,7 @@ export function readFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array,
 export function writeFully(handle: FileSystemSyncAccessHandle, bytes: Uint8Array, at: number): void {
   noteWork()
   if (handle.write(bytes as Uint8Array<ArrayBuffer>, { at }) === bytes.length) return
-  throw new HarmonyError('QUOTA', 'the storage quota of this site is used up; free some space')
+  throw quotaError('writing a file')
 }
 
 /** @throws The cause, unless it says that there is no such entry. */
