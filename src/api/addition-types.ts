@@ -19,6 +19,8 @@ export interface AddOp extends Bounds {
   type: 'add'
   key: Key
   delta: number | bigint
+  /** A condition of the whole batch, as in a put or a delete. */
+  ifVersion?: string | null | undefined
 }
 
 export interface Added<N extends number | bigint = number> extends Committed {

@@ -91,8 +91,13 @@ export interface Reader {
   scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V>
 }
 
-/** One write in a `batch`. */
-export type Op = { type: 'put'; key: Key; value: unknown } | { type: 'delete'; key: Key }
+/**
+ * One write in a `batch`. With `ifVersion`, the whole batch fails with `CONFLICT` unless the key
+ * has this version before the batch or, with `null`, does not exist.
+ */
+export type Op =
+  | { type: 'put'; key: Key; value: unknown; ifVersion?: string | null | undefined }
+  | { type: 'delete'; key: Key; ifVersion?: string | null | undefined }
 
 /** A condition of a `batch`: the key has this version or, with `null`, does not exist. */
 export interface Check {

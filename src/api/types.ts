@@ -260,8 +260,8 @@ export interface KeySpace<C = NoNames> extends Reader {
   /** Increments the number under a key by a safe integer or a bigint, and returns the sum. */
   add(key: Key, delta: number | bigint, options?: AddOptions): Promise<Added<number | bigint>>
   /**
-   * Writes several keys atomically: all of them in order, or none. Fails with `CONFLICT` if a check
-   * does not hold.
+   * Writes several keys atomically: all of them in order, or none. Fails with `CONFLICT` if a
+   * check, or the `ifVersion` of an operation, does not hold.
    * @example
    * ```ts
    * await db.batch([
@@ -273,7 +273,8 @@ export interface KeySpace<C = NoNames> extends Reader {
   batch(ops: readonly (Op | AddOp)[], options?: WriteOptions & { check?: readonly Check[] }): Promise<Committed>
   /**
    * Runs your function as a transaction, and commits all its writes or none. After a conflict `fn`
-   * runs again, so it should have no side effects. If `fn` throws, nothing is written.
+   * runs again, so it should have no side effects. If `fn` throws, nothing is written. Await each
+   * step: the commit begins when `fn` returns.
    * @example
    * ```ts
    * await db.transaction(async tx => {
@@ -475,7 +476,8 @@ export interface Database<C = NoNames, M = NoNames, Calls = UntypedCalls> extend
   /**
    * Shrinks the data file now, and returns the disk space of deleted data to the operating system.
    * Without it, the database reuses that space itself. Reads and writes continue meanwhile. The
-   * result counts the data file, not the log.
+   * result counts the data file, not the log. It needs no quorum, but some free space: on a full
+   * disk it fails with `QUOTA`.
    */
   compact(): Promise<{ bytesBefore: number; bytesAfter: number }>
   /**

@@ -21,7 +21,7 @@ import { deletionError } from '../base/deleted.ts'
 import { databaseClosed, type HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { catalogRow } from '../core-ports/backup-rows.ts'
-import { callNames, optionsOf } from '../core-ports/option-names.ts'
+import { callNames } from '../core-ports/option-names.ts'
 import { invalid, readDefaults, signalOf, timeoutOf } from '../core-ports/options.ts'
 import { asPeer, isPeer } from '../core-ports/peers-only.ts'
 import type { Backend, Joining, Maintenance, Spaces } from '../core-ports/ports.ts'
@@ -29,6 +29,7 @@ import { quorumLoss } from '../core-ports/quorum-loss.ts'
 import { unlessAborted } from './abort.ts'
 import { untilDelayedWritesEnd } from './blob-writes.ts'
 import { ClusterFacade } from './cluster.ts'
+import { noteCallback, noteSurplus, optionsIn, watchArguments } from './ignored-arguments.ts'
 import { type Inside, insideKey } from './inside.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
@@ -114,7 +115,10 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     const numbers = new TransactionNumbers()
     super(core, numbers, layers, new Set())
     this.numbers = numbers
-    if (layers.warn !== undefined) watchInnerWrites(core, layers.warn)
+    if (layers.warn !== undefined) {
+      watchInnerWrites(core, layers.warn)
+      watchArguments(core.context, layers.warn)
+    }
     const scheduler = new Scheduler(core, layers.random, layers.isPreview === true)
     rememberSpaceRef(this, { name: '', core, database: core, documents: () => this.documents, scheduler })
     this.timers = new TimersFacade(core, () => this.assertOpen())
@@ -195,8 +199,9 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
    * Returns the space with this name, whether it exists or not.
    * @throws INVALID_KEY, TOO_LARGE, CLOSED.
    */
-  space(name: Key): Space {
+  space(name: Key, surplus?: unknown, next?: unknown): Space {
     this.assertViewable()
+    noteSurplus(this.core, 'space', surplus, next)
     return this.spaceOf(encodeSpaceName(name))
   }
 
@@ -206,7 +211,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
    */
   async spaces(options?: CallOptions): Promise<Space[]> {
     this.assertOpen()
-    const given = optionsOf(options, callNames)
+    const given = optionsIn(this.core, options, callNames)
     const signal = signalOf(given)
     const timeoutMs = timeoutOf(given)
     const peer = asPeer<Spaces>(this.core, 'list spaces')
@@ -222,6 +227,7 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   /** Errors reject in the iteration, as those of `watch`. */
   watchAll(ranges: readonly SpaceRange[], options?: WatchAllOptions): AsyncIterableIterator<never> {
     this.assertOpen()
+    noteCallback(this.core, 'watchAll', ranges, options)
     return new Watch(this.core, () => watchAllOf(this, ranges, options)) as AsyncIterableIterator<never>
   }
 

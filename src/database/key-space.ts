@@ -35,6 +35,7 @@ import type {
 } from '../api/types.ts'
 import { isDeletion } from '../base/deleted.ts'
 import type { HarmonyError } from '../base/errors.ts'
+import { KeyMap } from '../base/key-map.ts'
 import { giveBackCopy } from '../base/spare-memory.ts'
 import { checkOf } from '../core-ports/conflicts.ts'
 import { encodeKey, encodeKeyBriefly } from '../core-ports/encoding/key.ts'
@@ -69,12 +70,14 @@ import type {
   PastVersions,
 } from '../core-ports/ports.ts'
 import type { Addition, Integer } from '../raft-group/additions/addition.ts'
+import type { WriteCheck } from '../raft-group/state-machine/command.ts'
 import { headBytes } from '../raft-group/versioned.ts'
 import { unlessAborted } from './abort.ts'
 import { AdditionOrder } from './addition-order.ts'
 import { additionOf, separated, withFirstSum } from './additions.ts'
 import { exportFrom, importInto } from './backup/calls.ts'
 import type { SpaceDocuments } from './collection-layer.ts'
+import { noteCallback, noteFields, noteSurplus, optionsIn } from './ignored-arguments.ts'
 import type { LayersAbove } from './layers-above.ts'
 import { LiveQueryRegistry, writeVisibly } from './live-query-registry.ts'
 import { changesOf } from './past.ts'
@@ -114,6 +117,10 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
 
   private get requireLevel(): RequireLevel {
     return (level, timeoutMs) => requireLevelIn(spaceRefOf(this).database, level, timeoutMs)
+  }
+
+  get context() {
+    return this.core.context
   }
 
   get fallback(): ReadFallback | undefined {
@@ -210,6 +217,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   /**
    * Applies all writes, in order, or none.
    * @param options `check`: versions that must be current; otherwise the batch fails with CONFLICT.
+   *   So must the `ifVersion` of each operation, which does not count as a check.
    * @throws As `add`; VALIDATION without operations; TOO_LARGE for more than 10,000 operations and
    *   checks, or 20 MiB.
    */
@@ -220,7 +228,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     if (ops.length === 0) throw invalid('a batch has at least one operation; skip the call if your list is empty')
     if (!isArray(check)) throw invalid(`check must be an array of { key, version }, not ${shown(check)}`)
     if (given.ifVersion !== undefined)
-      throw invalid('ifVersion goes with put and delete; a batch takes check: [{ key, version }]')
+      throw invalid('ifVersion goes with put and delete, or into an operation; a batch takes check: [{ key, version }]')
     if (ops.length + check.length > batchOpsMax) throw tooMany('a batch takes', batchOpsMax, 'operations and checks')
     let bytes = 0
     const count = (added: number) => {
@@ -233,12 +241,18 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
       count(encoded.key.length)
       return encoded
     })
+    const conditions: WriteCheck[] = []
     const encodedOps = Array.from(ops as readonly (Op | AddOp)[], (op, i) => {
       const encoded = encodeOp(op, i, this.isDirect)
       count(encoded.key.length + ('value' in encoded ? encoded.value.length : 0))
+      const { ifVersion } = op
+      if (ifVersion !== undefined) conditions.push(checkOf(encoded.key, ifVersion, () => `ops[${i}].ifVersion`))
+      if (op.type !== 'add') noteFields(this.core, op)
       return encoded
     })
-    const { version } = await this.write(separated(encodedOps), checks, given)
+    const further = newConditions(checks, conditions)
+    count(further.reduce((sum, { key }) => sum + key.length, -conditionBytesFree))
+    const { version } = await this.write(separated(encodedOps), checks.concat(further), given)
     return { version }
   }
 
@@ -273,7 +287,8 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     options?: WatchOptions,
   ): AsyncIterableIterator<WatchBatch<V>, undefined, undefined> {
     this.assertOpen()
-    return new Watch(this.core, () => watchOf<V>(target, options))
+    noteCallback(this.core, 'watch', target, options)
+    return new Watch(this.core, () => watchOf<V>(this.core, target, options))
   }
 
   /**
@@ -319,8 +334,9 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    * @throws VALIDATION (not a version, or no history), SNAPSHOT_TOO_OLD, NO_QUORUM, TIMEOUT,
    *   CLOSED.
    */
-  async at(version: string): Promise<LiveState> {
+  async at(version: string, surplus?: unknown, next?: unknown): Promise<LiveState> {
     this.assertOpen()
+    noteSurplus(this.core, 'at', surplus, next)
     return this.stateOf(await asPeer<PastVersions>(this.core, 'read past versions').at(version, timeoutMsDefault))
   }
 
@@ -343,8 +359,9 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
    * `undefined` if memory cannot answer.
    * @throws INVALID_KEY, CLOSED, CORRUPT.
    */
-  peek<V = unknown>(key: Key): Entry<V> | null | undefined {
+  peek<V = unknown>(key: Key, surplus?: unknown, next?: unknown): Entry<V> | null | undefined {
     this.assertOpen()
+    noteSurplus(this.core, 'peek', surplus, next)
     const entries = this.core.peek(encodeKey(key))
     if (entries === undefined) return undefined
     const reader = onlyOf(entries)
@@ -410,7 +427,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
 
   private writing<O extends WriteOptions>(options: O | undefined, names: object = writeNames): O {
     this.assertOpen()
-    return optionsOf(options, names)
+    return optionsIn(this.core, options, names)
   }
 
   private write(
@@ -442,6 +459,24 @@ function ifVersion(key: Uint8Array, options: WriteOptions): CoreWrite['checks'] 
   return [checkOf(key, options.ifVersion, 'ifVersion')]
 }
 
+/**
+ * A condition repeats the key of its operation. So many bytes of those come on top of
+ * `batchBytesMax`: the smallest message that carries a write, that of the command line, has 24 MiB.
+ */
+const conditionBytesFree = 3 * 1024 * 1024
+
+/** Leaves out the conditions that are there already, which would only add to the size. */
+function newConditions(checks: readonly WriteCheck[], conditions: readonly WriteCheck[]): readonly WriteCheck[] {
+  if (conditions.length === 0) return conditions
+  const versions = new KeyMap<number>()
+  for (const { key, at } of checks) versions.set(key, at)
+  return conditions.filter(({ key, at }) => {
+    const isNew = versions.get(key) !== at
+    versions.set(key, at)
+    return isNew
+  })
+}
+
 /** Whether the op's value is in a borrowed buffer, which is reused once the write has an answer. */
 const isLent = (op: CoreOp): op is Extract<CoreOp, { type: 'put' }> =>
   op.type === 'put' && op.value.length > lentBytesMin
@@ -461,4 +496,4 @@ function encodeOp(op: Op | AddOp, i: number, lends: boolean): CoreOp | Addition 
 
 const opTypes: readonly (Op | AddOp)['type'][] = ['put', 'delete', 'add']
 /** Unknown names are refused, because a misspelt bound would be ignored. */
-const addOpNames = { type: 1, key: 1, delta: 1, min: 1, max: 1 }
+const addOpNames = { type: 1, key: 1, delta: 1, min: 1, max: 1, ifVersion: 1 }

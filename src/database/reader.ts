@@ -22,7 +22,7 @@ import { encodeRange } from '../core-ports/encoding/range.ts'
 import { decodeValue } from '../core-ports/encoding/value-decode.ts'
 import { EntryReader, mayShare, ownEntries, type PackedEntries } from '../core-ports/entries.ts'
 import { getManyKeysMax } from '../core-ports/limits.ts'
-import { optionsOf, readNames, scanNames } from '../core-ports/option-names.ts'
+import { readNames, scanNames } from '../core-ports/option-names.ts'
 import {
   flag,
   invalid,
@@ -39,6 +39,7 @@ import type { CorePage, CoreReadOptions, CoreScan, CoreSnapshot, Data } from '..
 import type { LockMode } from '../locks/lock-kinds.ts'
 import { unlessAborted } from './abort.ts'
 import { Handle } from './handle.ts'
+import { noteCallback, optionsIn, type Warned, warnOnce } from './ignored-arguments.ts'
 import { PagedScan, type ScanRequest } from './scan.ts'
 
 /** Lets reads use the data of this device while there is no quorum (`OpenOptions.offline`). */
@@ -68,7 +69,7 @@ export const readFrom = <O extends CoreReadOptions, T>(
  * What a reader reads from. Works with bytes, and returns a promise only if the answer is not
  * available at once.
  */
-export interface ReadSource {
+export interface ReadSource extends Warned {
   /** Whether its pages come from this realm, as its core made them. */
   readonly isDirect?: boolean
   readonly hasLoaded?: Data['hasLoaded']
@@ -156,6 +157,7 @@ export class EntriesReader implements Reader {
    *   SNAPSHOT_TOO_OLD (the iteration is too slow, or the cursor too old), ABORTED, CLOSED.
    */
   scan<V = unknown>(range?: Range, options?: ScanOptions): Scan<V> {
+    noteCallback(this.source, 'scan', range, options)
     const cursor = typeof options?.cursor === 'string' ? options.cursor : ''
     let lock: LockMode | undefined
     let pageOf: ReadSource['pageOf'] = (request, lock) => this.source.pageOf(request, lock)
@@ -192,7 +194,7 @@ export class EntriesReader implements Reader {
       const read = fallback?.optionsOf(readDefaults) ?? readDefaults
       return { given: {} as O, read, signal: undefined, lock: this.lockOf(undefined) }
     }
-    const given = optionsOf(options, names)
+    const given = optionsIn(this.source, options, names)
     const { consistency, maxStalenessMs, timeoutMs } = given
     const isUsual = consistency === undefined && maxStalenessMs === undefined && timeoutMs === undefined
     const named = isUsual ? readDefaults : readOptions(given)
@@ -200,6 +202,9 @@ export class EntriesReader implements Reader {
     const checked = { given, read, signal: signalOf(given), lock: this.lockOf(given) }
     if (this.noConsistency !== undefined && (consistency !== undefined || maxStalenessMs !== undefined))
       throw invalid(this.noConsistency)
+    // Whoever asks for `linearizable` gets what any bound would give.
+    if (maxStalenessMs !== undefined && consistency !== 'bounded' && consistency !== 'linearizable')
+      warnOnce(this.source, "maxStalenessMs is ignored without consistency: 'bounded'")
     return checked
   }
 

@@ -5,11 +5,12 @@ import { HarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { encodeKey, partsOf } from '../core-ports/encoding/key.ts'
 import { spaceNameBytesMax } from '../core-ports/limits.ts'
-import { callNames, optionsOf } from '../core-ports/option-names.ts'
+import { callNames } from '../core-ports/option-names.ts'
 import { signalOf, timeoutOf } from '../core-ports/options.ts'
 import type { Backend, Data, Spaces } from '../core-ports/ports.ts'
 import { unlessAborted } from './abort.ts'
 import { inOrder } from './blob-writes.ts'
+import { optionsIn } from './ignored-arguments.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
 import type { LiveQueryRegistry } from './live-query-registry.ts'
@@ -70,7 +71,7 @@ export class CoreSpace extends CoreKeySpace<Data> implements Space {
    */
   async drop(options?: CallOptions): Promise<void> {
     this.assertOpen()
-    const given = optionsOf(options, callNames)
+    const given = optionsIn(this.core, options, callNames)
     const signal = signalOf(given)
     const { core, name } = this.options
     const dropping = inOrder(core, [], timeoutOf(given), ({ timeoutMs }) => core.dropSpace(name, timeoutMs))

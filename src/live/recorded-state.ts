@@ -50,6 +50,10 @@ export class RecordedState extends ReadableSource implements LiveState {
     this.isPartial = snapshot.isPartial
   }
 
+  get context() {
+    return this.core.context
+  }
+
   get collections(): CollectionReaders<NoNames> {
     this.readers ??= this.documents?.reading(this, noConsistency) ?? {}
     return this.readers

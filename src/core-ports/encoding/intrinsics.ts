@@ -41,3 +41,27 @@ export function isDirectInstance(value: object): boolean {
   const parent: unknown = Object.getPrototypeOf(prototype)
   return parent === null || Object.getPrototypeOf(parent) === null || standsIn(prototype, Array)
 }
+
+/**
+ * The class of an object of the language or the platform, such as `Set` or `IDBKeyRange`, from any
+ * realm. Undefined for plain objects and for classes of the app, even if they have a tag.
+ */
+export function builtInName(value: object): string | undefined {
+  try {
+    const tagged = Object.prototype.toString.call(value)
+    if (tagged === '[object Object]') return undefined
+    const name = tagged.slice(8, -1)
+    // The classes of iterators are no globals.
+    if (!(name.split('.')[0]! in globalThis || 'next' in value)) return undefined
+    for (let owner = value; owner !== null; owner = Object.getPrototypeOf(owner)) {
+      const tag = Object.getOwnPropertyDescriptor(owner, Symbol.toStringTag)
+      // ECMAScript and Web IDL define tags like this. A getter, a field or an assignment does not.
+      if (tag !== undefined) return tag.writable === false && tag.configurable ? name : undefined
+    }
+    // Date, RegExp, Error and boxed values need no tag.
+    return name
+  } catch {
+    // A proxy of the app may throw for a field that it does not know.
+    return undefined
+  }
+}

@@ -12,6 +12,7 @@ import { type ByteRange, compareBytes, concatBytes } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { systemTag } from '../../raft-group/system-rows.ts'
 import { isArray, unreadable } from '../options.ts'
+import { builtInName } from './intrinsics.ts'
 import { encodeKey } from './key.ts'
 
 /**
@@ -29,17 +30,24 @@ const behindEveryTag = Uint8Array.of(0xff)
 
 /**
  * @param range Undefined or `{}` selects everything.
+ * @param other A further field, which the caller reads.
  * @throws HarmonyError INVALID_KEY, TOO_LARGE, naming `range.prefix`, `range.start` or `range.end`.
  */
-export function encodeRange(range: Range | undefined): ByteRange {
+export function encodeRange(range: Range | undefined, other?: string): ByteRange {
   if (range === undefined) return { from: firstKey, to: behindKeys }
   if (typeof range !== 'object' || range === null || isArray(range) || ArrayBuffer.isView(range)) {
     throw new HarmonyError('INVALID_KEY', 'a range must be an object with prefix, start or end, not a key')
   }
   for (const field of fieldsOf(range)) {
-    if (field !== 'prefix' && field !== 'start' && field !== 'end') {
+    if (field !== 'prefix' && field !== 'start' && field !== 'end' && field !== other) {
       throw new HarmonyError('INVALID_KEY', `range.${field} is unknown; a range has prefix, start and end`)
     }
+  }
+  // A Set or an IDBKeyRange has no unknown field either, and would select everything.
+  const kind = builtInName(range)
+  if (kind !== undefined && !('prefix' in range || 'start' in range || 'end' in range)) {
+    const forms = 'a range has prefix, start or end, and a list of keys is an array'
+    throw new HarmonyError('INVALID_KEY', `this ${kind} is no range: ${forms}`)
   }
   const { start, end } = range as { start?: Key; end?: Key }
   let from = start === undefined ? undefined : encodeKey(start, 'range.start')

@@ -5,11 +5,12 @@
 
 import type { ExportOptions, ExportStream, ImportOptions } from '../../api/types.ts'
 import { isHarmonyError } from '../../base/errors.ts'
-import { exportNames, importNames, optionsOf } from '../../core-ports/option-names.ts'
+import { exportNames, importNames } from '../../core-ports/option-names.ts'
 import { flag, invalid, oneOf, readOptions, shown, signalOf } from '../../core-ports/options.ts'
 import { asPeer } from '../../core-ports/peers-only.ts'
 import type { Backend, CoreReadOptions, Data } from '../../core-ports/ports.ts'
 import { unlessAborted } from '../abort.ts'
+import { optionsIn } from '../ignored-arguments.ts'
 import type { ReadFallback } from '../reader.ts'
 import type { TransferLayer } from '../transfers.ts'
 import type { Importing, ImportingDatabase } from './importing.ts'
@@ -28,7 +29,7 @@ export function exportFrom(
   options: ExportOptions | undefined,
   fallback?: ReadFallback,
 ): ExportStream {
-  const given = optionsOf(options, exportNames)
+  const given = optionsIn(core, options, exportNames)
   const format = oneOf(given.format ?? 'binary', formats, 'format')
   const exports = given.consistency === 'linearizable' ? 'room' : 'device'
   const named: CoreReadOptions = { ...readOptions(given), exports }
@@ -82,7 +83,7 @@ export async function importInto(
   const core = asPeer<Importing['core']>(target.core, 'import data')
   const whole = target.whole && asPeer<ImportingDatabase>(target.whole, 'import data')
   const database = whole ?? asPeer<ImportingDatabase>(core.context.database!, 'import data')
-  const given = optionsOf(options, importNames)
+  const given = optionsIn(core, options, importNames)
   const replace = flag(given.replace, 'replace')
   const { onProgress } = given
   if (onProgress !== undefined && typeof onProgress !== 'function')

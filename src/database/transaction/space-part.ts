@@ -9,12 +9,13 @@ import type { Bounds, Key, KeySpace, ReadOptions, ScheduleOptions, Transaction, 
 import type { HarmonyError } from '../../base/errors.ts'
 import { encodeKey } from '../../core-ports/encoding/key.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
-import { boundNames, optionsOf } from '../../core-ports/option-names.ts'
+import { boundNames } from '../../core-ports/option-names.ts'
 import { invalid, readDefaults } from '../../core-ports/options.ts'
 import type { CoreOp, CoreReadOptions, CoreScan } from '../../core-ports/ports.ts'
 import type { LockMode } from '../../locks/lock-kinds.ts'
 import { additionOf } from '../additions.ts'
 import type { TransactionAccess, TransactionDocuments } from '../collection-layer.ts'
+import { noteSurplus, optionsIn } from '../ignored-arguments.ts'
 import { ReadableSource, type ReadSource } from '../reader.ts'
 import { requireLevelIn } from '../require-level.ts'
 import type { SpaceRef } from '../space-ref.ts'
@@ -64,6 +65,10 @@ export abstract class TransactionPart extends ReadableSource {
   constructor(options: AttemptOptions) {
     super(noConsistency)
     this.options = options
+  }
+
+  get context() {
+    return this.ref.core.context
   }
 
   get who(): Who {
@@ -118,7 +123,8 @@ export abstract class TransactionPart extends ReadableSource {
    * @throws INVALID_KEY, INVALID_VALUE, TOO_LARGE (10,000 keys, 20 MiB in each space), READ_ONLY,
    *   or the error that ended the transaction.
    */
-  put(key: Key, value: unknown): void {
+  put(key: Key, value: unknown, surplus?: unknown): void {
+    noteSurplus(this, 'tx.put', surplus)
     this.change({ type: 'put', key: encodeKey(key), value: encodeWithGaps(value) })
   }
 
@@ -126,7 +132,8 @@ export abstract class TransactionPart extends ReadableSource {
    * Removes a key when the transaction commits.
    * @throws As `put`.
    */
-  delete(key: Key): void {
+  delete(key: Key, surplus?: unknown, next?: unknown): void {
+    noteSurplus(this, 'tx.delete', surplus, next)
     this.change({ type: 'delete', key: encodeKey(key) })
   }
 
@@ -135,7 +142,7 @@ export abstract class TransactionPart extends ReadableSource {
    * @throws VALIDATION, and as `put`. The commit throws BOUND and INVALID_VALUE.
    */
   add(key: Key, delta: number | bigint, bounds?: Bounds): void {
-    const addition = additionOf(encodeKey(key), delta, optionsOf(bounds, boundNames))
+    const addition = additionOf(encodeKey(key), delta, optionsIn(this, bounds, boundNames))
     this.whole.assertWritable()
     this.writes.add(addition)
   }

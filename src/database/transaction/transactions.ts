@@ -9,13 +9,14 @@ import { backoffMs } from '../../base/backoff.ts'
 import { detailsOf } from '../../base/error-details.ts'
 import { HarmonyError, isHarmonyError, messageOf } from '../../base/errors.ts'
 import { LostConflicts, retriesDefault, retryableConflict } from '../../core-ports/conflicts.ts'
-import { optionsOf, transactionNames } from '../../core-ports/option-names.ts'
+import { transactionNames } from '../../core-ports/option-names.ts'
 import { flag, idempotencyKeyOf, invalid, oneOf, shown, signalOf, timeoutOf } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import { deadlockPolicies } from '../../locks/lock-kinds.ts'
 import { unlessAborted } from '../abort.ts'
+import { optionsIn, type Warned, warnOnce } from '../ignored-arguments.ts'
 import type { SpaceRef } from '../space-ref.ts'
 import { assertOneMoment, momentOf, readIn } from './across-spaces.ts'
 import type { AttemptHost, AttemptOptions, SpaceSnapshot } from './attempt.ts'
@@ -121,7 +122,8 @@ export class Transactions {
 
   begin(options: TransactionOptions | undefined): CoreTransaction {
     // Without another attempt, reads must be recorded from the start.
-    const run = { ...runOptions(options), isTracked: true, isSmall: true }
+    const run = { ...runOptions(this.core, options), isTracked: true, isSmall: true }
+    if (options?.retries) warnOnce(this.core, 'begin ignores retries; db.transaction runs a function again')
     const tx = this.attempt(run, 0, this.deadlineMs(run), undefined)
     tx.inner = innerCall(this.core)
     return tx
@@ -130,7 +132,9 @@ export class Transactions {
   run<T>(fn: (tx: Transaction) => T | Promise<T>, options: TransactionOptions | undefined): Promise<T> {
     return new Promise((resolve, reject) => {
       if (typeof fn !== 'function') throw invalid(`transaction takes a function, not ${shown(fn)}`)
-      const run = runOptions(options)
+      if (Object.prototype.toString.call(fn).endsWith('GeneratorFunction]'))
+        warnOnce(this.core, 'a transaction does not run a generator; pass an async function')
+      const run = runOptions(this.core, options)
       const deadlineMs = this.deadlineMs(run)
       const call: Call<T> = {
         fn,
@@ -326,8 +330,8 @@ function countOwnConflicts<T>(call: Call<T>, tx: CoreTransaction): number {
   return most
 }
 
-function checkedOptions(options: TransactionOptions): RunOptions {
-  const given = optionsOf(options, transactionNames)
+function checkedOptions(core: Warned, options: TransactionOptions): RunOptions {
+  const given = optionsIn(core, options, transactionNames)
   const { isolation = 'serializable', locking = 'optimistic', deadlocks = 'detect', retries = retriesDefault } = given
   if (!Number.isInteger(retries) || retries < 0)
     throw invalid(`retries must be an integer from 0, not ${shown(retries)}`)
@@ -347,10 +351,10 @@ function checkedOptions(options: TransactionOptions): RunOptions {
 }
 
 /** Most transactions are started without options. */
-const usualOptions = checkedOptions({})
+const usualOptions = checkedOptions({}, {})
 
-const runOptions = (options: TransactionOptions | undefined): RunOptions =>
-  options === undefined ? usualOptions : checkedOptions(options)
+const runOptions = (core: Warned, options: TransactionOptions | undefined): RunOptions =>
+  options === undefined ? usualOptions : checkedOptions(core, options)
 
 /**
  * An error thrown after reads in several spaces may stem from an inconsistent view. If so, this

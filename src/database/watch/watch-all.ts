@@ -5,9 +5,10 @@ import type { ByteRange } from '../../base/bytes.ts'
 import { timestamp } from '../../base/ids.ts'
 import { keyOfText } from '../../base/key-map.ts'
 import { encodeRange } from '../../core-ports/encoding/range.ts'
-import { optionsOf, watchAllNames } from '../../core-ports/option-names.ts'
+import { watchAllNames } from '../../core-ports/option-names.ts'
 import { flag, invalid, isArray, record, signalOf, timeoutMsDefault } from '../../core-ports/options.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
+import { optionsIn } from '../ignored-arguments.ts'
 import { tooMany } from '../reader.ts'
 import { spaceRefOf } from '../space-ref.ts'
 import { assertVersion, decoded, type Started, watchKeysMax } from './watch.ts'
@@ -29,7 +30,8 @@ export function watchAllOf<V>(
   ranges: readonly SpaceRange[],
   options: WatchAllOptions | undefined,
 ): Started<SpaceBatch<V> | SpaceBatch<V>[]> {
-  const given = optionsOf(options, watchAllNames)
+  const { database } = spaceRefOf(db)
+  const given = optionsIn(database, options, watchAllNames)
   const { since } = given
   const signal = signalOf(given)
   const whole = flag(given.whole, 'whole')
@@ -37,16 +39,15 @@ export function watchAllOf<V>(
   if (ranges.length > watchKeysMax) throw tooMany('watchAll takes', watchKeysMax, 'ranges')
   if (since !== undefined && (!isArray(since) || since.length !== ranges.length))
     throw invalid(`since must be a list with a version for each range: ${ranges.length}`)
-  const { database } = spaceRefOf(db)
   const sources: Source[] = []
   const sourceOf = Array.from(ranges as readonly SpaceRange[], (item, i) => {
-    const { space = db, ...range } = record(item, () => `ranges[${i}]`)
+    const { space = db } = record(item, () => `ranges[${i}]`)
     const ref = spaceRefOf(space, `ranges[${i}].space`)
     if (ref.database !== database) throw invalid(`ranges[${i}].space belongs to another database`)
     const from = since?.[i]
     if (since !== undefined) assertVersion(from, `since[${i}]`)
     const known = sources.findIndex(({ name }) => name === ref.name)
-    const encoded = encodeRange(range)
+    const encoded = encodeRange(item, 'space')
     if (known < 0) return sources.push({ space, name: ref.name, ranges: [encoded], since: from }) - 1
     if (sources[known]!.since !== from) throw invalid(`since[${i}] differs from that of another range in its space`)
     sources[known]!.ranges.push(encoded)

@@ -10,13 +10,14 @@ import { timestamp } from '../../base/ids.ts'
 import { encodeKey, partsOf } from '../../core-ports/encoding/key.ts'
 import { encodeRange } from '../../core-ports/encoding/range.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
-import { optionsOf, watchNames } from '../../core-ports/option-names.ts'
+import { watchNames } from '../../core-ports/option-names.ts'
 import { aborted, invalid, isArray, shown, signalOf, timeoutMsDefault } from '../../core-ports/options.ts'
 import type { CoreWatch, Cursor, Data } from '../../core-ports/ports.ts'
 import { type CoreBatch, unpackBatches } from '../../core-ports/watch-batches.ts'
 import { versionOf } from '../../raft-group/versioned.ts'
 import { unlessAborted } from '../abort.ts'
 import { Handle } from '../handle.ts'
+import { optionsIn, type Warned } from '../ignored-arguments.ts'
 import { tooMany } from '../reader.ts'
 
 /** The most keys that one watch accepts. */
@@ -32,8 +33,12 @@ export interface Started<T> {
 }
 
 /** The arguments of `Database.watch`. @throws INVALID_KEY, VALIDATION, TOO_LARGE */
-export function watchOf<V>(target: Range | readonly Key[], options: WatchOptions | undefined): Started<WatchBatch<V>> {
-  const given = optionsOf(options, watchNames)
+export function watchOf<V>(
+  core: Warned,
+  target: Range | readonly Key[],
+  options: WatchOptions | undefined,
+): Started<WatchBatch<V>> {
+  const given = optionsIn(core, options, watchNames)
   const { since } = given
   const signal = signalOf(given)
   if (since !== undefined) assertVersion(since, 'since')

@@ -23,6 +23,7 @@ export interface RulesTest {
   readonly who: string | Who
   /** What there is before the write. */
   readonly state?: Iterable<readonly [key: Key, value: unknown]>
+  /** Only the write rules judge it. An `ifVersion` is not checked, as `state` has no versions. */
   readonly write: Op | AddOp | readonly (Op | AddOp)[]
 }
 

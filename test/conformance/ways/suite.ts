@@ -20,6 +20,7 @@ import type { Key } from '../../../src/api/types.ts'
 import { type Ability, abilities } from './abilities.ts'
 import { additionRules } from './additions.ts'
 import { type App, type AppTransaction, mine, owner, type Task, taskOf } from './app.ts'
+import { argumentRules } from './arguments.ts'
 import { blobsInDocuments, blobsInDrafts, blobsInKeys } from './blobs.ts'
 import { throughDevtools } from './devtools.ts'
 import { manyRules } from './many.ts'
@@ -320,6 +321,7 @@ const rules: readonly WayRule[] = [
   ...upsertRules,
   ...totalRules,
   ...manyRules,
+  ...argumentRules,
   ...queryRules,
   ...(Object.entries(abilities) as [Ability, (db: App) => Promise<void>][]).map(([ability, use]) => ({
     title: `WAY8 ${ability}`,

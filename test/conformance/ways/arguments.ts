@@ -1,0 +1,80 @@
+/** Arguments that could be misread, alike over every way in. */
+import { expect } from 'vitest'
+import type { AddOp, Op } from '../../../src/api/types.ts'
+import { codeOf } from '../../support/outcomes.ts'
+import { taskOf } from './app.ts'
+import type { Way } from './ways.ts'
+
+const [a, b, c] = [
+  ['k', 'a'],
+  ['k', 'b'],
+  ['k', 'c'],
+] as const
+
+export const argumentRules: readonly { title: string; run(way: Way): Promise<void> }[] = [
+  {
+    title: 'WAY1 the ifVersion of an operation is a condition of its whole batch',
+    async run({ db, elsewhere }) {
+      const { version: old } = await db.put(a, 1)
+      const { version } = await db.put(a, 2)
+      const kinds: (Op | AddOp)[] = [
+        { type: 'put', key: a, value: 3 },
+        { type: 'delete', key: a },
+        { type: 'add', key: a, delta: 1 },
+      ]
+      for (const op of kinds)
+        for (const ifVersion of [null, old]) {
+          const ops = [{ type: 'put', key: b, value: 1 } as const, { ...op, ifVersion }]
+          const message = expect.stringContaining('"k", "a"')
+          await expect(db.batch(ops)).rejects.toMatchObject({ code: 'CONFLICT', retryable: false, message })
+          expect(await codeOf(db.batch(ops, { check: [{ key: a, version }] }))).toBe('CONFLICT')
+        }
+      expect(await elsewhere.getMany([a, b])).toEqual([2, undefined])
+      const ops: (Op | AddOp)[] = [
+        { type: 'put', key: a, value: 5, ifVersion: version },
+        { type: 'add', key: a, delta: 1, ifVersion: version },
+        { type: 'add', key: b, delta: 1, ifVersion: null },
+        { type: 'delete', key: c, ifVersion: null },
+      ]
+      await db.batch(ops, { check: [{ key: a, version }] })
+      expect(await elsewhere.getMany([a, b])).toEqual([6, 1])
+    },
+  },
+  {
+    title: 'WAY1 a built-in object is no range',
+    async run({ db }) {
+      const keys = new Set([a]) as never
+      const calls = [db.scan(keys).toArray(), db.watch(keys).next(), db.transaction(tx => tx.scan(keys).toArray())]
+      expect(await Promise.all(calls.map(codeOf))).toEqual(['INVALID_KEY', 'INVALID_KEY', 'INVALID_KEY'])
+    },
+  },
+  {
+    title: 'WAY2 a step without await misses the commit, and its error says so',
+    async run({ db, elsewhere, pause }) {
+      const messages: Promise<unknown>[] = []
+      await db.transaction(tx => {
+        const steps = [
+          () => tx.get(a).then(() => pause(1)),
+          () => tx.get(a).then(() => tx.get(b).then(() => pause(1))),
+          () =>
+            tx
+              .scan({ prefix: 'k' })
+              .toArray()
+              .then(() => pause(1)),
+          () => pause(1).then(() => tx.get(b)),
+          () => pause(1).then(() => tx.collections.tasks.put(taskOf('late'))),
+          () => tx.collections.tasks.get('late').then(() => pause(1)),
+        ]
+        for (const step of steps)
+          messages.push(
+            step()
+              .then(() => tx.put(b, 'late'))
+              .catch(error => `${error.code} ${error.message}`),
+          )
+        tx.put(c, 'in time')
+      })
+      for (const message of await Promise.all(messages)) expect(message).toMatch(/^VALIDATION .*without await/)
+      expect(await elsewhere.getMany([b, c])).toEqual([undefined, 'in time'])
+    },
+  },
+]
