@@ -388,6 +388,8 @@ export class Group {
         if (message.message.type === 'appendReply' && !message.message.ok) this.tellSize(replica, from)
         return this.lost(replica.step(message.message), from)
       case 'snapshotAsk':
+        // A follower that has restarted amid a snapshot is sent no append that it could refuse.
+        if (message.ask.snapshot === 0) this.tellSize(replica, from)
         return replica.snapshotAsked(from, message.ask)
       case 'snapshotPiece':
         this.host.onChange()

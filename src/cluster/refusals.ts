@@ -44,6 +44,11 @@ export function wouldRestoreQuorum(
   return !winsWith([]) && winsWith(winsWith(linked) ? expected : [...expected, ...linked])
 }
 
+export const downloadingError = (maybeCommitted: boolean): HarmonyError =>
+  new HarmonyError('NO_QUORUM', "this peer is still downloading its room's data. Try again once its health is ok", {
+    maybeCommitted,
+  })
+
 /** Says which voters are missing, and what brings them back. */
 export function noQuorumError(seen: Seen, lost?: LostVote): HarmonyError {
   const { id: self, links, configuration, maybeCommitted } = seen
