@@ -51,7 +51,10 @@ export interface WriteOptions {
   idempotencyKey?: string | undefined
   /** After it has fired, the write may still be committed: see `HarmonyError.maybeCommitted`. */
   signal?: AbortSignalLike | undefined
-  /** How long the call may take, in milliseconds. Default: 10,000, plus 1,000 for each 64 KiB. */
+  /**
+   * How long the call may take, in milliseconds. Default: 10,000, plus 1,000 for each 64 KiB, also
+   * of earlier writes that have no answer yet.
+   */
   timeoutMs?: number | undefined
 }
 

@@ -176,7 +176,8 @@ export class Group {
       seeks: () => host.seeks(),
       isSealed: () => host.isSealed(),
       // The leader may be a peer that declares no servers.
-      post: (session, serial, command) => (host.lacksVotes(this) ? 'later' : this.post(session, serial, command)),
+      post: (...sent) => (host.lacksVotes(this) ? 'later' : this.post(...sent)),
+      leaderKeepsOrder: () => this.forwarding.leaderKeepsOrder,
       progressMs: () => this.forwarding.progressMs(),
       resendAfterMs: bytes => this.forwarding.resendAfterMs(bytes),
       graceMs: () => stretchedMs(links, links.adverts.keys(), 0),
@@ -368,8 +369,8 @@ export class Group {
   }
 
   /** Brings a command to the leader. */
-  post(session: SessionId, serial: number, command: Command): PostResult {
-    return this.forwarding.post(session, serial, command)
+  post(session: SessionId, serial: number, command: Command, after?: number): PostResult {
+    return this.forwarding.post(session, serial, command, after)
   }
 
   received(from: PeerId, message: GroupMessage): void {
@@ -547,6 +548,7 @@ export class Group {
     const status = this.replica?.status()
     if (status === undefined) return
     this.host.onProgress(status)
+    this.forwarding.resume()
     const leader = leaderOf(status)
     if (leader !== this.lastLeader.id || status.term !== this.lastLeader.term) {
       if (this.lastLeader.term !== -1 && status.term > this.lastLeader.term)

@@ -367,6 +367,9 @@ export class Links {
   checksAncestry(peer: PeerId): boolean {
     return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.ancestry) !== 0
   }
+  keepsOrder(peer: PeerId): boolean {
+    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.ordering) !== 0
+  }
   setPace(pace: Pace): void {
     this.pace = pace
     this.mesh?.setPace(pace)

@@ -39,10 +39,12 @@
  *    25 packedPiece    varint group | a piece (`traffic/packed-piece.ts`)
  *    26 missed         varint round | varint count | count × bytes key. The sender lacks these bases.
  *    27 resumed        varint round. What follows was packed after `missed`.
+ *    28 forward        as 2, with varint `after` behind the serial (`clients/sequencer.ts`)
  *
  * The orders 4 (a witness) and 5 (none), and the reasons `quota` and `no-spaces`, need level 3.
  *
- * Only links with the feature `ancestry` carry types 19 to 23, and with `packing` 24 to 27.
+ * Only links with the feature `ancestry` carry types 19 to 23, with `packing` 24 to 27, and with
+ * `ordering` 28.
  *
  * Type 18 has no cluster: a frame of `presence/wire.ts` follows it. Only links with the feature
  * `presence` carry it, and `links.ts` takes it out.
@@ -112,7 +114,14 @@ export type ReturnReason = (typeof returnReasons)[number]
 /** For one group of the receiver. */
 export type GroupMessage = { readonly group: GroupId } & (
   | { readonly type: 'raft'; readonly message: Message }
-  | { readonly type: 'forward'; readonly session: SessionId; readonly serial: number; readonly body: Uint8Array }
+  | {
+      readonly type: 'forward'
+      readonly session: SessionId
+      readonly serial: number
+      /** Only for an ordered command (SEQ1). */
+      readonly after?: number | undefined
+      readonly body: Uint8Array
+    }
   | { readonly type: 'returned'; readonly session: SessionId; readonly serial: number; readonly reason: ReturnReason }
   | { readonly type: 'snapshotAsk'; readonly ask: SnapshotAsk }
   | { readonly type: 'snapshotPiece'; readonly piece: SnapshotPiece }
@@ -179,6 +188,7 @@ export const isPacking = (message: LinkMessage): message is PackingMessage =>
   typeNumbers[message.type] >= typeNumbers.packed && typeNumbers[message.type] <= typeNumbers.resumed
 
 export const presenceType = 18
+const orderedType = 28
 
 /** Reused by every call, so that its buffer has to grow only once. */
 const scratch = new ByteWriter(1024)
@@ -186,7 +196,7 @@ const scratch = new ByteWriter(1024)
 export function encodePeerMessage(cluster: ClusterId, message: LinkMessage): Uint8Array {
   const writer = scratch
   writer.reset()
-  writer.u8(typeNumbers[message.type])
+  writer.u8(message.type === 'forward' && message.after !== undefined ? orderedType : typeNumbers[message.type])
   writer.id128(cluster)
   switch (message.type) {
     case 'raft':
@@ -196,6 +206,7 @@ export function encodePeerMessage(cluster: ClusterId, message: LinkMessage): Uin
       writer.varint(message.group)
       writer.id128(message.session)
       writer.varint(message.serial)
+      if (message.after !== undefined) writer.varint(message.after)
       writer.raw(message.body)
       break
     case 'returned':
@@ -311,11 +322,13 @@ function readFields(type: number, reader: ByteReader): LinkMessage | undefined {
       return message.ok ? { type: 'raft', group, message: message.value } : undefined
     }
     case typeNumbers.forward:
+    case orderedType:
       return {
         type: 'forward',
         group: groupId(reader.varint()),
         session: reader.id128(),
         serial: reader.varint(),
+        ...(type === orderedType && { after: reader.varint() }),
         body: reader.rest(),
       }
     case typeNumbers.returned: {

@@ -1,9 +1,10 @@
 /**
  * The unanswered writes with additions of one handle.
  *
- * ADD13  Such a write is repeated if the leader has guessed wrong (ADD4). A later put, delete or
- *       batch of one of its keys waits for its answer, or the repetition would overtake that.
- *       Writes with additions do not wait for each other: they would take a round trip each.
+ * ADD13  A leader of 0.8 or older lacks SEQ2, so such a write is repeated if it has guessed wrong
+ *       (ADD4). A later put, delete or batch of one of its keys waits for its answer, or the
+ *       repetition would overtake that. Writes with additions do not wait for each other: they
+ *       would take a round trip each.
  */
 
 import { assert } from '../base/assert.ts'

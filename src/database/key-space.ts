@@ -98,6 +98,8 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
   protected layers: LayersAbove
   /** Undefined until the first addition. */
   private adding: AdditionOrder | undefined
+  /** The time for the large writes without an answer. Later writes wait behind those. */
+  private aheadMs = 0
   private inSpace: SpaceDocuments<unknown> | undefined
   private liveQueries: LiveQueryRegistry | undefined
   protected readonly liveRegistries: Set<LiveQueryRegistry>
@@ -436,10 +438,12 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     given: WriteOptions,
   ): Promise<CoreWritten> {
     const idempotencyKey = idempotencyKeyOf(given)
-    const timeoutMs = timeoutOf(given) + (given.timeoutMs === undefined ? transferMs(ops) : 0)
+    const ownMs = transferMs(ops)
+    const timeoutMs = timeoutOf(given) + (given.timeoutMs === undefined ? this.aheadMs + ownMs : 0)
     const signal = signalOf(given)
     const request = { ops, additions, checks, idempotencyKey, timeoutMs }
     const writing = writeVisibly(this.core, request, additions === undefined ? this.adding?.before(ops) : undefined)
+    if (ownMs > 0) this.countAhead(ownMs, writing)
     const inner = innerCall(this.core)?.report()
     if (inner !== undefined)
       writing.then(({ version }) => inner.onCommitted(spaceRefOf(this).name, request, version)).catch(() => {})
@@ -449,6 +453,14 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     }
     const freed = this.isDirect && ops.some(isLent) ? writing.finally(() => giveBack(ops)) : writing
     return unlessAborted(freed, signal, true)
+  }
+
+  private countAhead(ms: number, writing: Promise<unknown>): void {
+    const answered = (): void => {
+      this.aheadMs -= ms
+    }
+    this.aheadMs += ms
+    writing.then(answered, answered)
   }
 }
 

@@ -101,6 +101,8 @@ export const linkFeatures = {
   smallChunks: 16,
   /** The peer takes compressed messages and deltas (`cluster/traffic/packed-link.ts`). */
   packing: 32,
+  /** As a leader, the peer takes ordered commands (`cluster/clients/sequencer.ts`). */
+  ordering: 64,
 } as const
 
 const rejectCodes = ['unauthorized', 'version', 'copy'] as const

@@ -652,7 +652,7 @@ const pageIn = (snapshot: string, { entries, done, count, last }: Page): CorePag
   last === undefined && count === undefined ? { entries, snapshot, done } : { entries, snapshot, done, count, last }
 
 const requestOf = (
-  { ops, additions, ranges = noRanges, idempotencyKey, lineage: timeline }: CoreWrite,
+  { ops, additions, ranges = noRanges, idempotencyKey, state, lineage: timeline }: CoreWrite,
   checks: CoreWrite['checks'],
   name?: WriteName,
 ): WriteRequest => ({
@@ -662,6 +662,8 @@ const requestOf = (
   ranges,
   idempotencyKey,
   isBound: timeline !== undefined,
+  // A transaction that has read is ordered by its conditions, and must not wait for others' locks.
+  isOrdered: state === undefined,
   name,
 })
 

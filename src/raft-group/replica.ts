@@ -14,7 +14,16 @@
  */
 
 import { type HarmonyError, isHarmonyError } from '../base/errors.ts'
-import { type ClusterId, type GroupId, type Index, index, type PeerId, type Timestamp, timestamp } from '../base/ids.ts'
+import {
+  type ClusterId,
+  type GroupId,
+  type Index,
+  index,
+  type PeerId,
+  type Term,
+  type Timestamp,
+  timestamp,
+} from '../base/ids.ts'
 import type { Completion } from '../platform.ts'
 import { isWitnessed, membersOf } from '../raft/configuration.ts'
 import { Raft } from '../raft/raft.ts'
@@ -182,6 +191,10 @@ export class Replica {
     return this.machine.applied
   }
   /** As in `status`, but cheaper. */
+  get term(): Term {
+    return this.raft.term
+  }
+
   get leader(): PeerId | undefined {
     return this.raft.leader
   }
@@ -363,6 +376,11 @@ export class Replica {
   /** See `Forecast.read`. */
   readNumbers(command: WritesCommand, done: (numbers: StoredNumbers) => void): void {
     this.forecast.read(command, done)
+  }
+
+  /** See `Forecast.foresees`. */
+  foresees(command: WritesCommand): boolean {
+    return this.forecast.foresees(this.term, command)
   }
 
   proposeConfiguration(change: ConfigurationChange): ProposeResult {

@@ -15,7 +15,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { PeerId } from '../base/ids.ts'
-import { type Index, index, term as termOf } from '../base/ids.ts'
+import { type Index, index, type Term, term as termOf } from '../base/ids.ts'
 import type { ConfigurationHistory } from './configuration.ts'
 import {
   campaign,
@@ -116,6 +116,10 @@ export class Raft implements RaftCore {
       progress: role === 'leader' ? state.peers.describe(state.now, state.quiesced) : [],
       cachedEntryBytes: log.bytesInMemory,
     }
+  }
+
+  get term(): Term {
+    return this.state.term
   }
 
   get commit(): Index {

@@ -351,6 +351,7 @@ export type ProposeResult =
 /** Interface of the class `Raft` in `raft.ts`. */
 export interface RaftCore {
   status(): RaftStatus
+  readonly term: Term
   tick(): void
   step(message: Message): void
   /**

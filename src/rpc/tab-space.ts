@@ -52,8 +52,7 @@ export class TabSpace {
   private waiting: Waiting[] = []
   /** Where a session is being opened. */
   private openingOn: Connection | undefined
-  /** The latest write that was sent, and the order of the latest one that was committed. */
-  private lastSent: TabCall | undefined
+  /** The order of the latest write that was committed. */
   private lastCommitted = 0
   /** The newest version that this tab has written, and the newest that it knows of otherwise. */
   private marks = { cluster: '', written: '', seen: '' }
@@ -93,15 +92,18 @@ export class TabSpace {
   }
 
   private mayBeOvertaken(call: TabCall): boolean {
-    const { lastSent } = this
-    return this.hasOvertaken(call) || (lastSent?.isUnderWay === true && lastSent.order > call.order)
+    if (this.hasOvertaken(call)) return true
+    // A later write is with the holder, or was with one that has ended.
+    for (const { call: later } of this.session?.unanswered ?? [])
+      if (later.order > call.order && later.refusal === undefined && (later.isUnderWay || later.maybeCommitted))
+        return true
+    return false
   }
 
   /** The tab waits no longer for an answer under the name of this write. */
   ended(write: NamedWrite): void {
     write.name?.session.unanswered.delete(write.name.serial)
     write.name = undefined
-    if (this.lastSent === write.call) this.lastSent = undefined
     this.admit()
   }
 
@@ -130,7 +132,6 @@ export class TabSpace {
     const { checks, ranges = [], lineage: timeline } = request
     const bound = timeline === undefined && hasFound({ checks, ranges }) ? { ...request, lineage: cluster } : request
     const name = { session: session.id, serial, floor: session.unanswered.firstSerial, isRepeated }
-    if (call.order > (this.lastSent?.order ?? 0)) this.lastSent = call
     return call.send(connection, 'writeNamed', [bound, name, as]) as Promise<NamedAnswer>
   }
 

@@ -11,7 +11,6 @@ import { type LockAnswer, type LockParameters, Locks } from '../../locks/locks.t
 import type { Clock, Completion, Done, Random } from '../../platform.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import type { Applied } from '../../raft-group/state-machine/apply.ts'
-import type { Command, SessionId } from '../../raft-group/state-machine/command.ts'
 import type { Prepare } from '../../raft-group/state-machine/phase.ts'
 import type { FoundHeld, Kept } from '../../raft-group/state-machine/prepared.ts'
 import { Undecided } from '../../raft-group/undecided.ts'
@@ -23,11 +22,12 @@ import { type Covers, GuardedReads, type Reads as ReadsOf } from './guarded-read
 import { type HeldIn, PreparedDeadlines } from './prepared-deadlines.ts'
 import { Reads } from './reads.ts'
 import { reportingDamage } from './reported-damage.ts'
+import { lockOn } from './sequencer.ts'
 import { TransientWrites } from './transient-writes.ts'
 import { UnfinishedCommits } from './unfinished-commits.ts'
 import { type Watcher, Watchers, watchersMax } from './watchers.ts'
 import { WriteSessions } from './write-sessions.ts'
-import type { PostResult, WriteRequest, WriteResult, WritesHost } from './writes.ts'
+import type { WriteRequest, WriteResult, WritesHost } from './writes.ts'
 
 /**
  * `at` is the newest version in the snapshot. `group` is undefined for a space that does not exist.
@@ -73,7 +73,8 @@ export interface ClientsHost {
   seeks(): boolean
   /** The room has moved, so even its leader may lack the newest state. */
   isSealed(): boolean
-  post(session: SessionId, serial: number, command: Command): PostResult
+  readonly post: WritesHost['post']
+  readonly leaderKeepsOrder: WritesHost['leaderKeepsOrder']
   readonly progressMs: WritesHost['progressMs']
   readonly resendAfterMs: WritesHost['resendAfterMs']
   /** The time for a few round trips to the farthest member; next to nothing on fast connections. */
@@ -125,7 +126,12 @@ export class Clients {
     this.writes = new WriteSessions({
       clock,
       random,
-      post: (session, serial, command) => (host.seeks() ? 'later' : host.post(session, serial, command)),
+      post: (session, serial, command, after) => (host.seeks() ? 'later' : host.post(session, serial, command, after)),
+      leaderKeepsOrder: () => host.leaderKeepsOrder(),
+      lockOn: write => {
+        const replica = host.replica()
+        return replica && lockOn(replica, write)
+      },
       progressMs: () => host.progressMs(),
       resendAfterMs: bytes => host.resendAfterMs(bytes),
       whenDecided: (id, limitMs, run) => this.undecided.within(clock, id, limitMs, run),

@@ -6,8 +6,8 @@
  * over a new link. A timer remains for a leader that has dropped it, such as one that had not
  * started the group yet. That timer waits for everything that could hold up the answer.
  *
- * A command that waits for space on a witness stays on the leader, with later ones behind it. If it
- * were returned, a smaller write of the same client could overtake it.
+ * A command that waits for space on a witness, or for an entry to be applied (SEQ3), stays on the
+ * leader, with later ones behind it. If it were returned, others could take its turn for ever.
  *
  * ADD8  While the numbers of a command are read from the disk, later commands wait behind it. So
  *       writes keep their order.
@@ -38,6 +38,7 @@ import { firstKey } from '../../storage/engine.ts'
 import type { Links } from '../links.ts'
 import { stretchedMs } from '../margin.ts'
 import type { PeerMessage, ReturnReason } from '../wire.ts'
+import { Sequencer } from './sequencer.ts'
 import type { PostResult } from './writes.ts'
 
 /** Time without an answer after which a small command is sent again on a fast connection. */
@@ -65,11 +66,18 @@ interface Passing {
   readonly session: SessionId
   readonly serial: number
   readonly command: Command
+  /** Only for an ordered command (SEQ1). */
+  readonly after: number | undefined
   /** Undefined for a command of this peer. */
   readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
   /** See `kept`. */
   readonly isKept?: boolean
 }
+
+const isOrdered = (
+  passing: Passing,
+): passing is Passing & { readonly command: WritesCommand; readonly after: number } =>
+  passing.after !== undefined && passing.command.type === 'writes'
 
 /** `undefined`: the command is on its way. */
 type Refusal = ReturnReason | undefined
@@ -93,7 +101,7 @@ export interface ForwardingHost {
   readonly self: PeerId
   readonly group: GroupId
   readonly clock: Pick<Clock, 'now' | 'soon'>
-  readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts'>
+  readonly links: Pick<Links, 'send' | 'qualityOf' | 'bulkBytesFrom' | 'unsentBulkBytes' | 'adverts' | 'keepsOrder'>
   replica(): Replica | undefined
   /** Asked on the leader, before it appends. `pending`: it is asked again at `resume`. */
   refusalOf?(command: Command): Refusal
@@ -107,32 +115,73 @@ export class Forwarding {
   private readonly host: ForwardingHost
   /** The counters of large messages at the last look, and when they last showed progress. */
   private transfer = { arrived: 0, unsent: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** Present while numbers are being read (ADD8), or with `untilMs` while space is awaited. */
+  /** Present while numbers are being read (ADD8), or with `untilMs` during any other wait. */
   private waiting: { readonly replica: Replica; readonly behind: Passing[]; readonly untilMs?: number } | undefined
+  private sequencer: Sequencer | undefined
 
   constructor(host: ForwardingHost) {
     this.host = host
   }
 
-  post(session: SessionId, serial: number, command: Command): PostResult {
+  /** See `WritesHost.leaderKeepsOrder`. */
+  get leaderKeepsOrder(): boolean {
+    const leader = this.host.replica()?.leader
+    return leader !== undefined && (leader === this.host.self || this.host.links.keepsOrder(leader))
+  }
+
+  post(session: SessionId, serial: number, command: Command, after: number | undefined): PostResult {
     const replica = this.host.replica()
     if (replica?.leader === undefined) return 'later'
-    const refusal = this.pass(replica, { session, serial, command })
+    const refusal = this.pass(replica, { session, serial, command, after })
     if (refusal !== 'quota' && refusal !== 'no-spaces') return refusal === undefined ? 'sent' : 'later'
     this.host.clock.soon(() => this.giveBack({ session, serial }, refusal))
     return 'sent'
   }
 
-  /** Call it when `refusalOf` may have another answer. */
+  /** Call it when `refusalOf` may have another answer, or entries were applied. */
   resume(): void {
     const { waiting, host } = this
     if (waiting?.untilMs === undefined) return
     const { replica, behind, untilMs } = waiting
     const isCurrent = replica === host.replica()
     const isOver = !isCurrent || replica.leader !== host.self || host.clock.now() > untilMs
-    if (!isOver && host.refusalOf?.(behind[0]!.command) === 'pending') return
+    if (!isOver && this.refusalOf(replica, behind[0]!) === 'pending') return
     this.waiting = undefined
-    if (isCurrent) for (const next of behind) this.giveBack(next, isOver ? 'pending' : this.pass(replica, next))
+    if (!isCurrent) return
+    // Other commands bring new doubt. Between those, each ordered one would wait for a commit.
+    const sorted = [...behind.filter(isOrdered), ...behind.filter(next => !isOrdered(next))]
+    const due = isOrdered(behind[0]!) ? sorted : behind
+    for (const next of due) this.giveBack(next, isOver ? 'pending' : this.pass(replica, next))
+  }
+
+  private sequencerOf(replica: Replica): Sequencer {
+    const { term } = replica
+    if (this.sequencer?.replica !== replica || this.sequencer.term !== term)
+      this.sequencer = new Sequencer(replica, term)
+    return this.sequencer
+  }
+
+  /** On the leader. `pending`: the command has to wait here. */
+  private refusalOf(replica: Replica, passing: Passing): Refusal {
+    const refusal = this.host.refusalOf?.(passing.command)
+    return (
+      refusal ?? (isOrdered(passing) && this.sequencerOf(replica).isInDoubt(passing.command) ? 'pending' : undefined)
+    )
+  }
+
+  /** On the leader. */
+  private append(replica: Replica, passing: Passing, numbers: StoredNumbers | undefined): Refusal {
+    const refusal = this.refusalOf(replica, passing)
+    if (refusal !== undefined) return this.refuse(replica, passing, refusal)
+    const sequencer = this.sequencerOf(replica)
+    if (isOrdered(passing)) {
+      const locked = sequencer.isNext(passing.command, passing.after) ? sequencer.firstLocked(passing.command) : 0
+      if (locked >= 0) return locked === 0 ? 'pending' : this.split(replica, passing, locked)
+    }
+    const result = propose(replica, passing, numbers)
+    if (!result.ok) return result.reason
+    sequencer.appended(passing.command, isOrdered(passing), result.index)
+    return undefined
   }
 
   /** Each write is refused by itself, so that a delete does not fail with the put beside it. */
@@ -144,11 +193,26 @@ export class Forwarding {
       return undefined
     }
     if (refusal !== 'quota' || command.type !== 'writes' || command.writes.length < 2) return refusal
-    const half = command.writes.length >> 1
-    for (const writes of [command.writes.slice(0, half), command.writes.slice(half)]) {
-      const part = kept({ ...passing, serial: writes[0]!.serial, command: { ...command, writes }, isKept: false })
+    return this.split(replica, { ...passing, command }, command.writes.length >> 1)
+  }
+
+  /** Passes the writes before this position, and then the others. */
+  private split(replica: Replica, passing: Passing & { readonly command: WritesCommand }, at: number): Refusal {
+    const { command } = passing
+    let { after } = passing
+    for (const writes of [command.writes.slice(0, at), command.writes.slice(at)]) {
+      const part = kept({
+        ...passing,
+        serial: writes[0]!.serial,
+        after,
+        command: { ...command, writes },
+        isKept: false,
+      })
       const reason = this.pass(replica, part)
-      if (reason !== undefined) clock.soon(() => this.giveBack(part, reason))
+      if (reason !== undefined) this.host.clock.soon(() => this.giveBack(part, reason))
+      // The client then takes back the later writes, too.
+      if (reason !== undefined && reason !== 'quota') break
+      if (after !== undefined) after = writes.at(-1)!.serial
     }
     return undefined
   }
@@ -190,17 +254,12 @@ export class Forwarding {
   private deliver(replica: Replica, passing: Passing, numbers: StoredNumbers | undefined): Refusal {
     const { self, group, links } = this.host
     const { leader } = replica
-    const { session, serial, command } = passing
-    if (leader === self) {
-      const refusal = this.host.refusalOf?.(command)
-      if (refusal !== undefined) return this.refuse(replica, passing, refusal)
-      const result = propose(replica, passing, numbers)
-      return result.ok ? undefined : result.reason
-    }
+    const { session, serial, after, command } = passing
+    if (leader === self) return this.append(replica, passing, numbers)
     if (leader === undefined || passing.forwarded !== undefined) return 'not-leader'
     replica.wake()
     const body = encodeBody(numbers !== undefined && isAdding(command) ? unchained(command, numbers) : command)
-    return links.send(leader, { type: 'forward', group, session, serial, body }) ? undefined : 'not-leader'
+    return links.send(leader, { type: 'forward', group, session, serial, after, body }) ? undefined : 'not-leader'
   }
 
   private giveBack(
@@ -239,13 +298,13 @@ export class Forwarding {
   }
 
   /** A command from a peer that takes this one for the leader. */
-  received(from: PeerId, { session, serial, body }: PeerMessage & { readonly type: 'forward' }): void {
+  received(from: PeerId, { session, serial, after, body }: PeerMessage & { readonly type: 'forward' }): void {
     const replica = this.host.replica()
     if (replica === undefined) return
     const decoded = decodeBody(body)
     const forwarded = { from, body }
     if (!decoded.ok || !isExecutable(decoded.value)) return this.giveBack({ session, serial, forwarded }, 'invalid')
-    const passing = { session, serial, command: decoded.value, forwarded }
+    const passing = { session, serial, after, command: decoded.value, forwarded }
     this.giveBack(passing, this.pass(replica, passing))
   }
 }

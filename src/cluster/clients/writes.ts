@@ -20,6 +20,11 @@
  *       Each such session has its own `Writes`, which never changes a name: a write that needs
  *       another one is answered with `busy`, `outdated` or `noSession`. These prove that it was not
  *       executed.
+ * WRITE6  Ordered writes enter the log in the order of their serials. A command names the
+ *       unanswered one before it, and the leader does the rest (`sequencer.ts`). A leader of 0.8 or
+ *       older cannot, so it gets the next command only when the last one has its answer.
+ * WRITE7  An ordered write that would meet such a lock waits here, with the later ones behind it.
+ *       The parts of commits across spaces pass them, because they release locks.
  */
 
 import { withDetails } from '../../base/error-details.ts'
@@ -28,12 +33,12 @@ import { timestamp } from '../../base/ids.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
 import { randomId } from '../../peer-files/store.ts'
 import type { Clock, Random } from '../../platform.ts'
-import { type Addition, type Integer, numberAfter } from '../../raft-group/additions/addition.ts'
+import { type Integer, numberAfter } from '../../raft-group/additions/addition.ts'
 import { type AdditionOutcome, meaningOf } from '../../raft-group/additions/plain.ts'
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 import { type Command, needsOwnEntry, type SessionId, type Write } from '../../raft-group/state-machine/command.ts'
 import { isAcrossSpaces } from '../../raft-group/state-machine/phase.ts'
-import type { Outcome } from '../../raft-group/state-machine/sessions.ts'
+import { type Outcome, outcomesPerSessionMax } from '../../raft-group/state-machine/sessions.ts'
 import { hasFound } from '../../raft-group/versioned.ts'
 import { noSpacesBesideWitness } from '../refusals.ts'
 import type { ReturnReason } from '../wire.ts'
@@ -41,6 +46,10 @@ import { witnessIsFull } from '../witness/standing.ts'
 
 const inflightMax = 1024
 const inflightBytesMax = 4 * 1024 * 1024
+/** A session forgets its oldest answers, and would then refuse a write that has waited. */
+const serialSpanMax = outcomesPerSessionMax / 2
+/** The serial of a write of this process until it leaves the queue. */
+const noSerial = -1
 /** Limits for a command with more than one write. */
 const commandWritesMax = 256
 const commandBytesMax = 64 * 1024
@@ -81,10 +90,14 @@ export interface WriteName {
 export interface WriteRequest extends Omit<Write, 'serial'> {
   /** Must not be made in another history, even if it has no condition that depends on this one. */
   readonly isBound?: boolean | undefined
+  /** WRITE6. Only for a write without a phase. */
+  readonly isOrdered?: boolean | undefined
   readonly name?: WriteName | undefined
 }
 
 interface Pending extends Write, WriteRequest {
+  serial: number
+  readonly isOrdered: boolean
   readonly bytes: number
   readonly timeoutMs: number
   readonly deadlineMs: number
@@ -116,8 +129,13 @@ export interface WritesHost {
   readonly random: Random
   /**
    * Passes a command to the leader. `serial` is that of the first write in it; 0: there is none.
+   * @param after Only for an ordered command, and a leader that keeps the order (SEQ1).
    */
-  post(session: SessionId, serial: number, command: Command): PostResult
+  post(session: SessionId, serial: number, command: Command, after?: number): PostResult
+  /** False for a leader of 0.8 or older. */
+  leaderKeepsOrder(): boolean
+  /** The undecided transaction whose lock the write would meet on this replica. */
+  lockOn(write: Write): string | undefined
   /** Time without an answer after which a command is sent again, with so many bytes under way. */
   resendAfterMs(bytes: number): number
   /** When a large message to or from the leader last made progress. */
@@ -178,14 +196,14 @@ export class Writes {
   }
 
   submit(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
-    const { ops, checks, ranges, idempotencyKey, phase, additions, isBound, name } = request
+    const { ops, checks, ranges, idempotencyKey, phase, additions, isBound, isOrdered = false, name } = request
     if (name !== undefined) this.clientFloor = Math.max(name.floor, this.clientFloor ?? 0)
     const bytes = bytesOf(request)
     if (this.queuedBytes + bytes > queuedBytesMax)
       return done({ error: backlogError(this.queue.length, this.queuedBytes) })
     const deadlineMs = this.host.clock.now() + timeoutMs
     const write: Pending = {
-      serial: name?.serial ?? this.nextSerial++,
+      serial: name?.serial ?? noSerial,
       idempotencyKey,
       checks,
       ranges,
@@ -193,6 +211,7 @@ export class Writes {
       phase,
       additions,
       isBound,
+      isOrdered,
       bytes,
       timeoutMs,
       deadlineMs,
@@ -238,9 +257,12 @@ export class Writes {
     const resendAfterMs = this.host.resendAfterMs(this.pendingBytes)
     const progressMs = this.host.progressMs()
     const late = [...this.pending, ...this.queue].filter(write => deadlineOf(write, progressMs) <= now)
-    this.failEach(late, write => timeoutError(write.everSent))
+    this.failEach(late, write => (this.lockThatHolds(write) ? busyError() : timeoutError(write.everSent)))
     for (const write of this.busy) if (write.deadlineMs <= now) this.fail(write, busyError())
     for (const write of this.pending) {
+      const by = this.lockThatHolds(write)
+      const obstacle = by === undefined ? undefined : this.host.obstacleTo(by)
+      if (obstacle !== undefined) this.fail(write, obstacle)
       if (write.sent !== undefined && now - write.sent.atMs > resendAfterMs + hiddenMs(write.bytes)) this.unsend(write)
     }
     if (this.sessionSentAtMs !== undefined && now - this.sessionSentAtMs > resendAfterMs)
@@ -256,13 +278,15 @@ export class Writes {
       this.sessionSentAtMs = undefined
       return
     }
-    const sent = this.pending.get(serial)?.sent
+    const { sent, copies = 0 } = this.pending.get(serial) ?? {}
     for (const write of sent?.writes ?? []) {
       if (write.sent !== sent || this.pending.get(write.serial) === undefined) continue
       // The leader may have split the command, and taken its other writes.
       if (reason === 'quota' ? write.serial !== serial : write.serial < serial) continue
       this.unsend(write)
-      const error = finalRefusal(reason, --write.copies > 0 || write.mayBeMissed)
+      // A write with fewer copies was not in the first command, which may be the returned one.
+      if (write.copies >= copies) write.copies--
+      const error = finalRefusal(reason, mayBeExecuted(write))
       if (error !== undefined) this.fail(write, error)
     }
   }
@@ -303,6 +327,7 @@ export class Writes {
 
   applied(session: SessionId, writes: readonly Answer[]): void {
     if (session !== this.session) return
+    const repeated: Pending[] = []
     for (const applied of writes) {
       const { serial, outcome } = applied
       const write = this.pending.get(serial)
@@ -312,27 +337,29 @@ export class Writes {
         this.unsend(write)
         continue
       }
-      if (write.additions === undefined) this.answer(write, outcome)
-      else this.answerAdding(write, write.additions, applied)
+      const meaning = meaningFor(write, applied)
+      if (this.repeatsAtOnce(write, meaning)) repeated.push(write)
+      else this.answer(write, meaning, write.additions && applied.ops?.[0] && numberAfter(applied.ops[0]))
     }
+    if (repeated.length > 0) this.sendAsNew(repeated)
     this.pump()
   }
 
-  private answerAdding(write: Pending, additions: readonly Addition[], answer: Answer): void {
-    const { outcome, ops, marker, undecided } = answer
-    if (undecided !== undefined) return this.answer(write, { type: 'busy', by: undecided })
-    if (outcome.type !== 'conflict') return this.answer(write, outcome, ops?.[0] && numberAfter(ops[0]))
-    const meaning = meaningOf(write, additions, outcome, marker)
+  private repeatsAtOnce({ isOrdered, phase }: Pending, { type }: WriteOutcome): boolean {
+    if (this.clientFloor !== undefined) return false
     // A refused settlement has rolled its transaction back (SET1), so all of that starts again.
-    if (meaning.type !== 'outdated' || this.clientFloor !== undefined || write.phase?.type === 'settle')
-      return this.answer(write, meaning)
-    this.remove(write)
-    this.sendAsNew(write)
+    return type === 'outdated' ? phase?.type !== 'settle' : type === 'busy' && isOrdered
   }
 
-  private sendAsNew(write: Pending): void {
-    this.queue.push({ ...write, serial: this.nextSerial++, sent: undefined, everSent: false, copies: 0 })
-    this.queuedBytes += write.bytes
+  /** These writes were not executed. They keep their place before all that have not left yet. */
+  private sendAsNew(writes: readonly Pending[]): void {
+    const waiting = [...this.pending].filter(({ isOrdered, everSent }) => isOrdered && !everSent)
+    const renewed = [...writes, ...waiting].map(write => {
+      this.remove(write)
+      this.queuedBytes += write.bytes
+      return { ...write, serial: noSerial, sent: undefined, everSent: false, copies: 0 }
+    })
+    this.queue.unshift(...renewed)
   }
 
   private answer(write: Pending, outcome: WriteOutcome, sum?: Integer): void {
@@ -350,11 +377,18 @@ export class Writes {
       if (!this.busy.has(write)) return
       const obstacle = this.host.obstacleTo(by)
       if (obstacle !== undefined) return this.fail(write, obstacle)
+      if (this.clientFloor === undefined) {
+        this.sendAsNew([write])
+        return this.pump()
+      }
       this.busy.delete(write)
-      if (this.clientFloor !== undefined) return write.done({ outcome: { type: 'busy', by } })
-      this.sendAsNew(write)
-      this.pump()
+      write.done({ outcome: { type: 'busy', by } })
     })
+  }
+
+  /** WRITE7. The transaction that the write waits for, if it was certainly not executed. */
+  private lockThatHolds(write: Pending): string | undefined {
+    return write.isOrdered && !mayBeExecuted(write) ? this.host.lockOn(write) : undefined
   }
 
   /** Fails every write with `why`, which receives whether the write ever left this peer. */
@@ -413,21 +447,37 @@ export class Writes {
   private pump(): void {
     if (this.queue.length === 0 && !this.unsent) return
     if (!this.sessionOpen) return this.openSession()
-    const going = this.unsent ? [...this.pending].filter(write => write.sent === undefined) : []
-    let taken = 0
-    for (const write of this.queue) {
-      const fits = this.pendingBytes + write.bytes <= inflightBytesMax || this.pending.size === 0
-      if (!fits || this.pending.size >= inflightMax) break
-      taken++
-      this.queuedBytes -= write.bytes
-      const same = this.pending.get(write.serial)
-      if (same !== undefined) this.takeOver(same, write)
-      this.pending.add(write.serial, write)
-      this.pendingBytes += write.bytes
-      going.push(write)
+    let count = 0
+    while (count < this.queue.length && this.hasRoomFor(this.queue[count]!)) this.take(this.queue[count++]!)
+    const taken = this.queue.splice(0, count)
+    const going = this.unsent ? [...this.pending].filter(write => write.sent === undefined) : taken
+    // WRITE7: the writes that wait for a lock may fill the window.
+    if (this.queue.length > 0 && going.some(write => write.isOrdered && this.host.lockOn(write) !== undefined)) {
+      for (const write of this.queue) if (isPart(write)) going.push(this.take(write))
+      this.queue = this.queue.filter(write => !isPart(write))
     }
-    this.queue.splice(0, taken)
     this.unsent = !this.send(going)
+  }
+
+  private hasRoomFor({ bytes }: Pending): boolean {
+    const { size, firstSerial } = this.pending
+    if (firstSerial === undefined) return true
+    return (
+      size < inflightMax &&
+      this.pendingBytes + bytes <= inflightBytesMax &&
+      this.nextSerial - firstSerial < serialSpanMax
+    )
+  }
+
+  /** Makes a write of the queue pending. */
+  private take(write: Pending): Pending {
+    if (write.serial === noSerial) write.serial = this.nextSerial++
+    this.queuedBytes -= write.bytes
+    const same = this.pending.get(write.serial)
+    if (same !== undefined) this.takeOver(same, write)
+    this.pending.add(write.serial, write)
+    this.pendingBytes += write.bytes
+    return write
   }
 
   /** A client has connected to this process again, and repeated a write that is still pending. */
@@ -452,23 +502,52 @@ export class Writes {
   }
 
   /** Returns false if some of the writes could not be sent. */
-  private send(writes: readonly Pending[]): boolean {
+  private send(unsent: readonly Pending[]): boolean {
     const atMs = this.host.clock.now()
     const { session } = this
+    const keepsOrder = this.host.leaderKeepsOrder()
+    const last = this.inTurn(unsent, keepsOrder).at(-1)?.serial ?? 0
+    const due = unsent.filter(({ isOrdered, serial }) => !isOrdered || serial <= last)
+    // The ordered ones must then be one command.
+    const writes = keepsOrder ? due : due.sort((a, b) => Number(b.isOrdered) - Number(a.isOrdered))
     for (let from = 0; from < writes.length; ) {
-      const sent = { atMs, writes: writes.slice(from, commandEnd(writes, from)) }
+      const sent = { atMs, writes: writes.slice(from, commandEnd(writes, from, keepsOrder)) }
       from += sent.writes.length
       const first = sent.writes[0] as Pending
       const floor = this.clientFloor ?? this.pending.firstSerial ?? first.serial
       const command: Command = { type: 'writes', session, floor, writes: sent.writes }
-      if (this.host.post(session, first.serial, command) === 'later') return false
+      const after = keepsOrder && first.isOrdered ? (this.before(first)?.serial ?? 0) : undefined
+      if (this.host.post(session, first.serial, command, after) === 'later') return false
       for (const write of sent.writes) {
         write.sent = sent
         write.everSent = true
         write.copies++
       }
     }
-    return true
+    return writes.length === unsent.length
+  }
+
+  /** The ordered writes among these that may leave now (WRITE6, WRITE7). */
+  private inTurn(unsent: readonly Pending[], keepsOrder: boolean): readonly Pending[] {
+    const ordered = unsent.filter(({ isOrdered }) => isOrdered)
+    const [first] = ordered
+    if (first === undefined) return ordered
+    // A leader that has returned a write would do so again, until it has the one before.
+    if ((!keepsOrder || first.everSent) && this.before(first) !== undefined) return []
+    const end = ordered.findIndex(
+      (write, at) => (at > 0 && this.before(write) !== ordered[at - 1]) || this.host.lockOn(write) !== undefined,
+    )
+    const free = end < 0 ? ordered : ordered.slice(0, end)
+    return keepsOrder || free.length === 0 ? free : free.slice(0, commandEnd(free, 0, false))
+  }
+
+  /** The last ordered write before this one that has no answer. */
+  private before({ serial }: Pending): Pending | undefined {
+    for (let at = serial - 1, first = this.pending.firstSerial ?? serial; at >= first; at--) {
+      const write = this.pending.get(at)
+      if (write?.isOrdered) return write
+    }
+    return undefined
   }
 
   private unsend(write: Pending): void {
@@ -534,16 +613,32 @@ function deadlineOf({ deadlineMs, timeoutMs, bytes, everSent }: Pending, progres
   )
 }
 
-/** The end of the command that starts with writes[from]. */
-function commandEnd(writes: readonly Pending[], from: number): number {
+const isPart = ({ phase }: Pending): boolean => isAcrossSpaces(phase)
+
+const mayBeExecuted = ({ copies, mayBeMissed }: Pending): boolean => copies > 0 || mayBeMissed
+
+/** What the outcome of the plain write in the log means for this one. */
+function meaningFor(write: Pending, { outcome, marker, undecided }: Answer): WriteOutcome {
+  if (write.additions === undefined) return outcome
+  if (undecided !== undefined) return { type: 'busy', by: undecided }
+  return outcome.type === 'conflict' ? meaningOf(write, write.additions, outcome, marker) : outcome
+}
+
+/**
+ * The end of the command that starts with writes[from].
+ * @param keepsOrder If not, an ordered command is the only one under way, and may fill the window.
+ */
+function commandEnd(writes: readonly Pending[], from: number, keepsOrder: boolean): number {
   const first = writes[from] as Pending
   if (needsOwnEntry(first)) return from + 1
+  const isLimited = keepsOrder || !first.isOrdered
   let { bytes } = first
   let to = from + 1
-  for (; to < writes.length && to - from < commandWritesMax; to++) {
+  for (; to < writes.length; to++) {
     const write = writes[to] as Pending
     bytes += write.bytes
-    if (bytes > commandBytesMax || needsOwnEntry(write)) break
+    const isFull = isLimited && (bytes > commandBytesMax || to - from === commandWritesMax)
+    if (isFull || needsOwnEntry(write) || write.isOrdered !== first.isOrdered) break
   }
   return to
 }

@@ -113,7 +113,8 @@ class Channel implements Mesh {
   news(): PeerNews {
     const { room, number: channel, peer } = this.options
     const linked = this.linked.map(({ said }) => said.peer)
-    return { type: 'peer', room, channel, peer, advert: this.advert, linked, features: linkFeatures.ancestry }
+    const features = linkFeatures.ancestry | linkFeatures.ordering
+    return { type: 'peer', room, channel, peer, advert: this.advert, linked, features }
   }
 
   announce(): void {

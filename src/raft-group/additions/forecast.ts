@@ -3,7 +3,8 @@
  * one key follow each other without waiting for a commit.
  *
  * The forecast may be wrong, because each sum is checked when it is applied (ADD4). It ignores
- * ranges, and the locks of entries that are not applied yet.
+ * ranges, conditions on keys that are not in memory, and the locks of entries that are not applied
+ * yet. A write that must not be repeated waits until there is no such doubt (SEQ3).
  *
  * ADD6  The forecast includes every unapplied write of this leader, except those that will fail: by
  *       their checks, by a lock, or as a repetition.
@@ -18,12 +19,19 @@ import { keyText } from '../../base/key-map.ts'
 import { repeat } from '../../base/repeat.ts'
 import type { GroupEngine, View } from '../../storage/engine.ts'
 import type { Applied, ApplyMachine } from '../state-machine/apply.ts'
-import { decodeCommand, opsDone, type Write, type WriteOp, type WritesCommand } from '../state-machine/command.ts'
+import {
+  decodeCommand,
+  opsDone,
+  type SessionId,
+  type Write,
+  type WriteOp,
+  type WritesCommand,
+} from '../state-machine/command.ts'
 import { headBytes, timestampOf } from '../versioned.ts'
-import { decodeInteger, numberAfter } from './addition.ts'
+import { decodeInteger, numberAfter, roughOps } from './addition.ts'
 import { type Guess, plainWrite } from './plain.ts'
 
-/** The stored numbers that a command adds to, by `keyText`. */
+/** The stored numbers that a command adds to, and the keys that it checks, by `keyText`. */
 export type StoredNumbers = ReadonlyMap<string, Guess>
 
 /** For each write of an entry: the write if it will take effect. */
@@ -48,6 +56,9 @@ export class Forecast {
   /** The last change of each key in those. */
   private readonly changes = new Map<string, { readonly at: Timestamp; readonly op: WriteOp }>()
   private readonly idempotencyKeys = new Set<string>()
+  private readonly serials = new Map<SessionId, Set<number>>()
+  /** The keys that one of those writes may or may not change, and its timestamp. */
+  private readonly doubtful = new Map<string, Timestamp>()
   /** Of the command that `plain` has returned, until it is proposed. */
   private coming: Expected | undefined
 
@@ -60,8 +71,8 @@ export class Forecast {
   read(command: WritesCommand, done: (numbers: StoredNumbers) => void): void {
     const numbers = new Map<string, Guess>()
     const missing: (readonly [text: string, key: Uint8Array])[] = []
-    for (const { additions = [] } of command.writes) {
-      for (const { key } of additions) {
+    for (const write of command.writes) {
+      for (const { key } of neededBy(write)) {
         const text = keyText(key)
         if (numbers.has(text)) continue
         const stored = this.peek(key)
@@ -83,6 +94,13 @@ export class Forecast {
     })
   }
 
+  /** For the leader: whether its guesses for this command are certain, apart from locks. */
+  foresees(term: Term, command: WritesCommand): boolean {
+    this.leadsIn(term)
+    this.includeAll()
+    return !command.writes.some(write => this.needsDoubtful(write))
+  }
+
   /**
    * For the leader: the command without additions. Call `proposed` or `reset` next.
    * @param at The timestamp of its first write.
@@ -101,7 +119,7 @@ export class Forecast {
       const write = plainWrite(given, guess)
       const isRefused = given.additions !== undefined && write.ops.length === 0
       // The checks of its numbers hold by construction.
-      const takesEffect = !isRefused && this.passes(command, given)
+      const takesEffect = this.judge(command, given, timestamp(at + i), numbers) && !isRefused
       expected.push(takesEffect ? this.include(write, timestamp(at + i)) : undefined)
       return write
     })
@@ -123,6 +141,7 @@ export class Forecast {
       const { expected } = this.entries.shift()!
       if (this.included === 0) continue
       this.included--
+      if (applied.type === 'writes') this.forget(applied)
       if (applied.type === 'writes' && !this.isAsExpected(applied, expected ?? [])) this.reset()
     }
   }
@@ -133,6 +152,8 @@ export class Forecast {
     this.coming = undefined
     this.changes.clear()
     this.idempotencyKeys.clear()
+    this.serials.clear()
+    this.doubtful.clear()
   }
 
   /** A leader proposes nothing before it has applied the entries of all earlier terms. */
@@ -141,6 +162,17 @@ export class Forecast {
     this.term = term
     this.entries = []
     this.reset()
+  }
+
+  /** The state machine knows these writes now. */
+  private forget({ session, writes }: Extract<Applied, { type: 'writes' }>): void {
+    const serials = this.serials.get(session)
+    for (const { serial } of writes) serials?.delete(serial)
+    if (serials?.size === 0) this.serials.delete(session)
+    for (const [text, at] of this.doubtful) {
+      if (at > writes.at(-1)!.at) break
+      this.doubtful.delete(text)
+    }
   }
 
   /** Also removes the changes that the stored state has now. */
@@ -167,9 +199,10 @@ export class Forecast {
       const { header, command } = unwrap(decodeCommand(entry.data))
       if (command.type !== 'writes') continue
       const isApplied = entry.index <= this.machine.applied
-      entry.expected = command.writes.map((write, i) =>
-        !isApplied && this.passes(command, write) ? this.include(write, timestamp(header.at + i)) : undefined,
-      )
+      entry.expected = command.writes.map((write, i) => {
+        const at = timestamp(header.at + i)
+        return !isApplied && this.judge(command, write, at) ? this.include(write, at) : undefined
+      })
     }
   }
 
@@ -179,14 +212,32 @@ export class Forecast {
     return write
   }
 
-  /** Whether the write will be executed after all that is included. */
-  private passes({ session }: WritesCommand, write: Write): boolean {
+  /** Whether the write is expected to be executed after all that is included. Notes any doubt. */
+  private judge({ session }: WritesCommand, write: Write, at: Timestamp, stored?: StoredNumbers): boolean {
+    const serials = this.serials.get(session) ?? new Set()
+    if (serials.has(write.serial) || this.machine.answersOf(session)?.has(write.serial) === true) return false
+    this.serials.set(session, serials.add(write.serial))
+    const versions = write.checks.map(({ key }) => this.versionOf(key, stored))
+    if (write.ranges.length > 0 || versions.includes(undefined) || this.needsDoubtful(write)) {
+      for (const { key } of roughOps(write)) {
+        // The map stays sorted by time.
+        this.doubtful.delete(keyText(key))
+        this.doubtful.set(keyText(key), at)
+      }
+    }
+    return write.checks.every(({ at }, i) => (versions[i] ?? at) === at) && this.passes(write)
+  }
+
+  private needsDoubtful(write: Write): boolean {
+    return this.doubtful.size > 0 && neededBy(write).some(({ key }) => this.doubtful.has(keyText(key)))
+  }
+
+  /** For a new write whose checks hold. */
+  private passes(write: Write): boolean {
     const { machine } = this
-    const { serial, idempotencyKey, checks, phase, additions } = write
-    if (machine.answersOf(session)?.has(serial) === true) return false
+    const { idempotencyKey, phase, additions } = write
     if (idempotencyKey !== undefined && (this.idempotencyKeys.has(idempotencyKey) || machine.hasUsed(idempotencyKey)))
       return false
-    for (const { key, at } of checks) if ((this.versionOf(key) ?? at) !== at) return false
     const isDecision = phase?.type === 'decide' || (phase?.type === 'settle' && phase.commit?.held !== undefined)
     if (machine.prepared.size === 0 || isDecision) return true
     const numbers = (additions ?? []).map(({ key }): WriteOp => ({ type: 'delete', key }))
@@ -194,9 +245,10 @@ export class Forecast {
   }
 
   /** Undefined if it is not in memory. */
-  private versionOf(key: Uint8Array): Timestamp | undefined {
-    const change = this.changes.get(keyText(key))
-    if (change === undefined) return this.peek(key)?.at
+  private versionOf(key: Uint8Array, stored: StoredNumbers | undefined): Timestamp | undefined {
+    const text = keyText(key)
+    const change = this.changes.get(text)
+    if (change === undefined) return (this.peek(key) ?? stored?.get(text))?.at
     return change.op.type === 'put' ? change.at : absent.at
   }
 
@@ -209,6 +261,12 @@ export class Forecast {
     }
   }
 }
+
+/** The keys on which the fate of a write depends. */
+const neededBy = ({ additions = [], checks }: Write): readonly { readonly key: Uint8Array }[] => [
+  ...additions,
+  ...checks,
+]
 
 function storedIn(view: View, key: Uint8Array): Guess {
   const row = view.find(key)

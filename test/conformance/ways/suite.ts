@@ -25,6 +25,7 @@ import { blobsInDocuments, blobsInDrafts, blobsInKeys } from './blobs.ts'
 import { throughDevtools } from './devtools.ts'
 import { manyRules } from './many.ts'
 import { operatorRules } from './operators.ts'
+import { burstInOrder } from './order.ts'
 import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
@@ -313,6 +314,7 @@ const rules: readonly WayRule[] = [
     },
   },
   ...additionRules,
+  { title: 'WRITE6 writes of keys that nobody awaits take effect in the order of their calls', run: burstInOrder },
   ...presenceRules,
   { title: 'WAY1 Blobs are values, and writes keep their order', run: blobsInKeys },
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },

@@ -19,7 +19,7 @@ export const additionMutations: readonly (NamedMutation & { readonly scene: stri
   {
     name: 'the forecast includes writes whose checks fail',
     file: forecast,
-    edits: [['if ((this.versionOf(key) ?? at) !== at) return false', 'void [key, at]']],
+    edits: [['write.checks.every(({ at }, i) => (versions[i] ?? at) === at) && ', '']],
     scene: 'ADD6',
   },
   {

@@ -69,13 +69,17 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     const stale = await cluster.run(db.begin())
     await cluster.run(stale.scan({ prefix: 'row' }).toArray())
     await cluster.run(db.put(['row', 1], 1))
+    // Unlike `db.add`, a transaction that has read does not wait until the leader is sure (SEQ3).
+    const adding = await cluster.run(Promise.all(times(100, () => db.begin())))
+    await cluster.run(Promise.all(adding.map(tx => tx.get('open'))))
     stale.add('n', 1000)
     const calls: Promise<unknown>[] = [codeOf(stale.commit())]
     // The log of the leader is never without an addition that is not applied.
     const writes = await writesOf(async () => {
       for (let i = 0; i < 100; i++) {
         await sleepIn(cluster, 5)
-        calls.push(db.add('n', 1))
+        adding[i]!.add('n', 1)
+        calls.push(adding[i]!.commit())
       }
       await Promise.all(calls)
     })
@@ -85,8 +89,10 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
   },
 
   async 'ADD13: a later write does not overtake an addition that is repeated'() {
-    const { cluster, leader } = await roomOf('overtaken')
-    const { db } = leader
+    const { cluster, followers } = await roomOf('overtaken')
+    const { db } = followers[0]!
+    // As beside a leader of 0.8.
+    insideOf(followers[0]!)!.links.keepsOrder = () => false
     const stale = await cluster.run(db.begin())
     await cluster.run(stale.scan({ prefix: 'row' }).toArray())
     await cluster.run(db.put(['row', 1], 1))
@@ -122,14 +128,18 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     const { cluster, leader, followers } = await roomOf('undecided')
     const { db } = followers[0]!
     for (const peer of [leader, ...followers]) await cluster.run(peer.db.space('home').put('open', true))
+    // Unlike `db.add`, a transaction that has read enters the log while the number is locked.
+    const taking = await cluster.run(leader.db.begin())
+    await cluster.run(taking.get('open'))
+    taking.add('n', -1, { min: 0 })
     const delivery = db.space('home').transaction(tx => {
       tx.put('delivered', 1)
-      tx.in(db).add('n', 1)
+      tx.in(db).add('n', 2)
     })
     // The number's space cannot know whether the home has committed already.
     for (let ms = 0; ms < 1000 && insideOf(leader)!.clients.calm !== undefined; ms++) await cluster.advance(1)
-    const [taken] = await cluster.run(Promise.all([leader.db.add('n', -1, { min: 0 }), delivery]))
-    expect(taken.value).toBe(0)
+    await cluster.run(Promise.all([leader.db.add('n', -1, { min: 0 }), taking.commit(), delivery]))
+    expect(await cluster.run(db.get('n'))).toBe(0)
   },
 
   async 'ADD10: transactions across spaces take turns, keep bounds, and can be repeated'() {
@@ -200,6 +210,13 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     await peer.close()
     const db = await peer.open()
     await cluster.run(db.put('open', true))
+    // No other rule keeps a transaction behind an addition.
+    const tx = await cluster.run(db.begin())
+    await cluster.run(tx.get('open'))
+    tx.put([40, 'text'], 'last')
+    expect(db.peek([40, 'n'])).toBeUndefined()
+    const [first, second] = await cluster.run(Promise.all([db.add([40, 'n'], 1), tx.commit()]))
+    expect(first.version < second.version).toBe(true)
     expect(db.peek([150, 'n'])).toBeUndefined()
     // The put of the same key waits in the client (ADD13). That of another key waits in the leader.
     const calls = [db.add([150, 'n'], 1), addAll(db), db.put('later', true), db.put([150, 'n'], 0)] as const

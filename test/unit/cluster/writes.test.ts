@@ -25,6 +25,8 @@ function client(): { writes: Writes; posted: Command[]; session(): string } {
       posted.push(command)
       return 'sent'
     },
+    leaderKeepsOrder: () => true,
+    lockOn: () => undefined,
     progressMs: () => Number.NEGATIVE_INFINITY,
     resendAfterMs: () => 2000,
     whenDecided: () => {},

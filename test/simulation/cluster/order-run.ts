@@ -1,0 +1,192 @@
+/**
+ * Seeded bursts of writes that nobody awaits, from three peers and from the tabs of a browser.
+ * Meanwhile leaders crash and hand over, links break, holders end, and transactions lock the keys.
+ *
+ * law 1  Of two writes through one handle that both succeed, the later call has the later version.
+ * law 2  If all writes of a handle succeed, its keys end as if it had made them one by one.
+ * law 3  While nothing but leadership changes, every write succeeds.
+ */
+import { type SimulatedCluster, simulate } from '../../../platform/simulation/entry.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { isHarmonyError } from '../../../src/base/errors.ts'
+import type { SeededRandom } from '../../../src/base/random.ts'
+import { createDatabase, type Database, type JoinOptions, type Transaction } from '../../../src/index.ts'
+import { SimulatedBrowser } from '../../../tools/runs/workloads/tabs/browser.ts'
+
+type Keys = Pick<Database, 'put' | 'delete' | 'add' | 'batch' | 'get' | 'cluster' | 'transaction' | 'space'>
+
+export interface Machine {
+  readonly name: string
+  readonly db: Keys
+  /** Opens the database, also after a crash, and joins the room. */
+  start(): Promise<unknown>
+  crash(): void
+}
+
+/** Makes a machine that runs another build. The law is checked only for this one. */
+export type OtherBuild = (cluster: SimulatedCluster, name: string, join: JoinOptions) => Machine
+
+const mildFaults = ['none', 'transfer', 'transfer'] as const
+const allFaults = [...mildFaults, 'crash', 'crash', 'reset', 'isolate', 'holder', 'holder', 'port'] as const
+/** Above 1 MiB, a message takes another lane than a small one. */
+const largeBytes = [70_000, 1_100_000, 1_500_000]
+
+/** The calls of one `Database` object. */
+class Caller {
+  readonly name: string
+  readonly db: Keys
+  /** For each call: its version, or its error. Undefined without an answer. */
+  readonly answers: (string | Error | undefined)[] = []
+  private readonly adding = new Set<number>()
+  private readonly model = new Map<string, number | undefined>()
+  isGone = false
+
+  constructor(name: string, db: Keys) {
+    this.name = name
+    this.db = db
+  }
+
+  write(random: SeededRandom, bytes: number): void {
+    const at = this.answers.push(undefined) - 1
+    const answered = (answer: string | Error): void => void this.answers.splice(at, 1, answer)
+    this.call(random, at, bytes).then(({ version }) => answered(version), answered)
+  }
+
+  private call(random: SeededRandom, at: number, bytes: number): Promise<{ readonly version: string }> {
+    const { db, model, name } = this
+    const field = random.pick(['a', 'b', 'c'])
+    const key = [name, field]
+    const options = { timeoutMs: 30_000 }
+    if (bytes > 0) return db.put([name, 'photo'], new Uint8Array(bytes).fill(at), options)
+    const kind = random.pick(['put', 'put', 'delete', 'add', 'add', 'sum', 'last', 'last', 'batch'])
+    if (kind === 'add' || kind === 'sum' || kind === 'batch') this.adding.add(at)
+    if (kind === 'sum') return db.add('sum', 1, options)
+    if (kind === 'last') return db.put('last', at, options)
+    model.set(field, kind === 'put' ? at : kind === 'delete' ? undefined : (model.get(field) ?? 0) + 1)
+    if (kind === 'put') return db.put(key, at, options)
+    if (kind === 'delete') return db.delete(key, options)
+    if (kind === 'add') return db.add(key, 1, options)
+    const ops = [{ type: 'add', key, delta: 1 } as const, { type: 'put', key: 'last', value: at } as const]
+    return db.batch(ops, options)
+  }
+
+  get isWaiting(): boolean {
+    return !this.isGone && this.answers.includes(undefined)
+  }
+
+  /** @param ordersAdditions If not, only law 2 holds for writes with additions. */
+  async violations(mustSucceed: boolean, ordersAdditions: boolean): Promise<string[]> {
+    const { answers, name } = this
+    const done = answers.flatMap((version, at) =>
+      typeof version === 'string' && (ordersAdditions || !this.adding.has(at)) ? { at, version } : [],
+    )
+    const late = done.findIndex(({ version }, i) => i > 0 && version <= done[i - 1]!.version)
+    if (late > 0) return [`law 1: write ${done[late - 1]!.at} of ${name} took effect after write ${done[late]!.at}`]
+    const failed = answers.find(answer => answer instanceof Error)
+    if (failed !== undefined) return mustSucceed ? [`law 3: a write of ${name} failed: ${failed}`] : []
+    for (const [field, expected] of this.isGone ? [] : this.model) {
+      const found = await this.db.get([name, field], { timeoutMs: 60_000 })
+      if (found !== expected) return [`law 2: ${field} of ${name} is ${found}, and not ${expected}`]
+    }
+    return []
+  }
+}
+
+/** Transactions that lock the shared keys, or whose fate the leader cannot foresee. */
+function disturb(db: Keys, random: SeededRandom): void {
+  const key = random.pick(['sum', 'last'])
+  // The space that coordinates a transaction takes no locks, so that must be the other one.
+  const space = random.chance(0.6) ? db.space('other') : undefined
+  const work = async (tx: Transaction): Promise<void> => {
+    if (space === undefined) await tx.scan({ start: 'last', end: 'sun' }).toArray()
+    else tx.put('seen', true)
+    tx.in(db as Database).put(key, 0)
+  }
+  const home = space ?? db
+  home.transaction(work, { retries: 2 }).catch(error => assert(isHarmonyError(error), `${error}`))
+}
+
+/** Returns the violations. */
+export async function burst(seed: number, other?: OtherBuild): Promise<string[]> {
+  const cluster = simulate(seed)
+  const { world } = cluster
+  const random = world.random('bursts')
+  const join = { room: 'order', secret: 'hs1_simulationsimulationsimulation', compress: random.chance(0.3) }
+  const faults = random.chance(0.3) ? mildFaults : allFaults
+  // A leader of 0.8 lacks SEQ2. The manual says what it then cannot order.
+  const hasTransactions = other === undefined && random.chance(0.5)
+  const largeChance = random.pick([0, 0, 0.01, 0.03])
+  const callers = new Map<Keys, Caller>()
+  const own = (name: string): Machine => {
+    const peer = cluster.peer(name)
+    const start = () => peer.open().then(() => peer.join(join))
+    return {
+      name,
+      start,
+      crash: () => peer.crash(),
+      get db() {
+        return peer.db
+      },
+    }
+  }
+  const others = other === undefined ? 0 : random.pick([1, 2])
+  const machines = ['p0', 'p1', 'p2'].map((name, at) => (at < others ? other!(cluster, name, join) : own(name)))
+  const start = async (machine: Machine): Promise<void> => {
+    await machine.start()
+    if (machines.indexOf(machine) >= others) callers.set(machine.db, new Caller(`caller ${callers.size}`, machine.db))
+  }
+  for (const machine of machines) await start(machine)
+  const browser = new SimulatedBrowser(cluster, 'browser')
+  const tabs = [browser.open(), browser.open()]
+  const pages = (await cluster.run(Promise.all(tabs.map(tab => tab.opened)))).map(core => createDatabase(core))
+  await cluster.run(pages[0]!.cluster.join({ ...join, role: 'learner' }))
+  for (const db of pages) callers.set(db, new Caller(`tab ${callers.size}`, db))
+  const roundTripMs = random.pick([1, 4, 20, 80])
+  for (const { name } of [browser, ...machines]) world.network.shape(name, { roundTripMs })
+  await cluster.advance(3000)
+  if (hasTransactions) await cluster.run(pages[0]!.space('other').put('seen', false))
+
+  let large = 0
+  const type = (): void => {
+    const caller = random.pick([...callers.values()].filter(({ isGone }) => !isGone))
+    for (let left = random.pick([1, 1, 1, 3, 8]); left > 0; left--)
+      caller.write(random, random.chance(largeChance) && large++ < 4 ? random.pick(largeBytes) : 0)
+    if (hasTransactions && random.chance(0.1)) disturb(caller.db, random)
+  }
+  // Keystrokes are dense around each fault, and around the election that follows it.
+  const typeFor = async (ms: number, calls: number): Promise<void> => {
+    for (let left = calls; left > 0; left--) world.after(ms * random.unit(), 'keystrokes', type)
+    await cluster.advance(ms)
+  }
+
+  for (let round = 0; round < 3; round++) {
+    await typeFor(20 + roundTripMs, 20)
+    const leader = machines.find(({ db }) => db.cluster.status().role === 'leader') ?? machines[0]!
+    const fault = random.pick(faults)
+    if (fault === 'transfer') leader.db.cluster.transferLeadership().catch(() => {})
+    if (fault === 'holder') browser.crashWorker()
+    if (fault === 'port') browser.cut(random.pick(tabs))
+    if (fault === 'reset') world.network.reset(leader.name, random.pick([browser, ...machines]).name)
+    if (fault === 'isolate') world.network.isolate(random.pick([browser, ...machines]).name)
+    if (fault === 'crash') {
+      const caller = callers.get(leader.db)
+      if (caller !== undefined) caller.isGone = true
+      leader.crash()
+    }
+    await typeFor(40 + 4 * roundTripMs, 40)
+    if (fault !== 'none' && fault !== 'transfer') await typeFor(random.pick([1000, 1500, 7000]), 100)
+    cluster.heal()
+    if (fault === 'crash') await start(leader)
+  }
+
+  const all = [...callers.values()]
+  for (let waitedMs = 0; all.some(({ isWaiting }) => isWaiting); waitedMs += 200) {
+    if (waitedMs > 120_000) return ['a write has no answer after two minutes']
+    await cluster.advance(200)
+  }
+  const found = await cluster.run(
+    Promise.all(all.map(caller => caller.violations(faults === mildFaults, others === 0))),
+  )
+  browser.dispose()
+  return found.flat()
+}
