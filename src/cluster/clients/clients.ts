@@ -8,6 +8,7 @@ import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type GroupId, type Index, type PeerId, type Timestamp, timestamp } from '../../base/ids.ts'
 import { type LockAnswer, type LockParameters, Locks } from '../../locks/locks.ts'
+import { messageBytesMax } from '../../mesh/frame.ts'
 import type { Clock, Completion, Done, Random } from '../../platform.ts'
 import type { Replica } from '../../raft-group/replica.ts'
 import type { Applied } from '../../raft-group/state-machine/apply.ts'
@@ -27,7 +28,7 @@ import { TransientWrites } from './transient-writes.ts'
 import { UnfinishedCommits } from './unfinished-commits.ts'
 import { type Watcher, Watchers, watchersMax } from './watchers.ts'
 import { WriteSessions } from './write-sessions.ts'
-import type { WriteRequest, WriteResult, WritesHost } from './writes.ts'
+import { bytesOf, type WriteRequest, type WriteResult, type WritesHost } from './writes.ts'
 
 /**
  * `at` is the newest version in the snapshot. `group` is undefined for a space that does not exist.
@@ -94,6 +95,9 @@ export interface ClientsHost {
    */
   damaged(error: HarmonyError): void
 }
+
+/** With room for the headers of its message, and for the error of `bytesOf`. */
+const writeBytesMax = messageBytesMax.bulk - 128 * 1024
 
 const readableMsMax = 2 ** 31 - 1
 
@@ -412,9 +416,18 @@ export class Clients {
   }
 
   write(request: WriteRequest, timeoutMs: number, done: (result: WriteResult) => void): void {
-    const refusal = this.host.refusal()
+    const refusal = this.host.refusal() ?? this.tooLarge(request)
     if (refusal !== undefined) return done({ error: refusal })
     this.uploads.write(request, timeoutMs, done)
+  }
+
+  /** The keys that a transaction has read come on top of its 20 MiB. A lone peer sends nothing. */
+  private tooLarge(request: WriteRequest): HarmonyError | undefined {
+    if (bytesOf(request) <= writeBytesMax) return undefined
+    const { voters = [], learners = [] } = this.host.replica()?.status().configuration ?? {}
+    if (voters.length + learners.length < 2) return undefined
+    const message = 'in a room, a commit has less than 32 MiB with the keys that it has read; read or write fewer keys'
+    return new HarmonyError('TOO_LARGE', message)
   }
 
   /** Lists the prepared and undecided transactions, with a linearizable read. */
