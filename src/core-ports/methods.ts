@@ -120,8 +120,9 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
     ifHolderEnds: 'name',
     mayCommit: true,
     limitAt: 0,
-    pack: write => [packWrite(write)],
-    unpack: write => [unpackWrite(write)],
+    // Beside the bytes, where a service of 0.8 ignores it.
+    pack: write => [packWrite(write), write.isOrdered],
+    unpack: (write, isOrdered) => [unpackWrite(write, isOrdered)],
   },
   openSession: { ifHolderEnds: 'repeat', limitAt: 0 },
   writeNamed: {
@@ -136,9 +137,10 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
       floor,
       isRepeated,
       as,
+      write.isOrdered,
     ],
-    unpack: (write, session, serial, floor, isRepeated, as) => [
-      unpackWrite(write),
+    unpack: (write, session, serial, floor, isRepeated, as, isOrdered) => [
+      unpackWrite(write, isOrdered),
       { session, serial, floor, isRepeated },
       as,
     ],

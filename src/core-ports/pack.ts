@@ -169,7 +169,7 @@ function packOp(op: CoreOp): void {
   if (op.type === 'put') writer.bytes(op.value)
 }
 
-export function unpackWrite(packed: Uint8Array): CoreWrite {
+export function unpackWrite(packed: Uint8Array, isOrdered?: boolean): CoreWrite {
   return unpack(packed, reader => {
     const checks = list(reader, () => ({ key: reader.bytes(), at: timestamp(reader.varint()) }))
     const ranges = list(reader, () => ({
@@ -187,7 +187,8 @@ export function unpackWrite(packed: Uint8Array): CoreWrite {
     const state = reader.bool() ? reader.text() : undefined
     const timeline = reader.bool() ? reader.text() : undefined
     const idempotencyKey = reader.bool() ? reader.text() : undefined
-    return { ops, additions, checks, ranges, state, lineage: timeline, idempotencyKey, timeoutMs: reader.varint() }
+    const timeoutMs = reader.varint()
+    return { ops, additions, checks, ranges, state, lineage: timeline, isOrdered, idempotencyKey, timeoutMs }
   })
 }
 

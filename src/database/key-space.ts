@@ -441,7 +441,7 @@ export abstract class CoreKeySpace<C extends Data> extends ReadableSource implem
     const ownMs = transferMs(ops)
     const timeoutMs = timeoutOf(given) + (given.timeoutMs === undefined ? this.aheadMs + ownMs : 0)
     const signal = signalOf(given)
-    const request = { ops, additions, checks, idempotencyKey, timeoutMs }
+    const request = { ops, additions, checks, isOrdered: true, idempotencyKey, timeoutMs }
     const writing = writeVisibly(this.core, request, additions === undefined ? this.adding?.before(ops) : undefined)
     if (ownMs > 0) this.countAhead(ownMs, writing)
     const inner = innerCall(this.core)?.report()

@@ -433,7 +433,10 @@ export abstract class LocalSpace implements SpaceCore {
   writeNamed(write: CoreWrite, name: WriteName, as?: CorePrepare): Promise<NamedAnswer> {
     if (this.gate.isShut) return this.gate.later(write.timeoutMs, () => this.writeNamed(write, name, as))
     if (this.isDiscarded(write)) return Promise.reject(name.isRepeated ? sessionGoneError() : discarded())
-    // The write is sent even if its condition cannot hold: later serials must not overtake it.
+    // It keeps its serial, and so its place. A repeated one is sent, to learn what became of it.
+    if (write.isOrdered && !name.isRepeated && this.readable.holdsBack(write))
+      return this.readable.writeLater(write.timeoutMs, timeoutMs => this.writeNamed({ ...write, timeoutMs }, name))
+    // Any other write is sent even if its condition cannot hold: later serials must not overtake it.
     const checks = this.readable.checksOf(write)
     const request =
       as?.id === undefined
@@ -652,7 +655,7 @@ const pageIn = (snapshot: string, { entries, done, count, last }: Page): CorePag
   last === undefined && count === undefined ? { entries, snapshot, done } : { entries, snapshot, done, count, last }
 
 const requestOf = (
-  { ops, additions, ranges = noRanges, idempotencyKey, state, lineage: timeline }: CoreWrite,
+  { ops, additions, ranges = noRanges, idempotencyKey, isOrdered, lineage: timeline }: CoreWrite,
   checks: CoreWrite['checks'],
   name?: WriteName,
 ): WriteRequest => ({
@@ -662,8 +665,7 @@ const requestOf = (
   ranges,
   idempotencyKey,
   isBound: timeline !== undefined,
-  // A transaction that has read is ordered by its conditions, and must not wait for others' locks.
-  isOrdered: state === undefined,
+  isOrdered: isOrdered === true,
   name,
 })
 

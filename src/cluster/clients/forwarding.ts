@@ -32,6 +32,7 @@ import {
   isAdding,
   type SessionId,
   stampsOf,
+  type Write,
   type WritesCommand,
 } from '../../raft-group/state-machine/command.ts'
 import { firstKey } from '../../storage/engine.ts'
@@ -47,6 +48,9 @@ const resendMs = 2000
 const slowBytesPerMs = 32
 /** Then the commands are returned, so those whose callers have given up do not pile up. */
 const spaceWaitMsMax = 30_000
+
+/** A command that still meets a lock then is returned, so its client can name the cause. */
+const lockWaitMs = 1000
 
 /** More than any key of a user or an index has, and no more than an engine takes. */
 const keyBytesMax = 0xf000
@@ -70,6 +74,8 @@ interface Passing {
   readonly after: number | undefined
   /** Undefined for a command of this peer. */
   readonly forwarded?: { readonly from: PeerId; readonly body: Uint8Array } | undefined
+  /** Set once it has met a lock: when it is returned. */
+  readonly lockedUntilMs?: number
   /** See `kept`. */
   readonly isKept?: boolean
 }
@@ -78,6 +84,8 @@ const isOrdered = (
   passing: Passing,
 ): passing is Passing & { readonly command: WritesCommand; readonly after: number } =>
   passing.after !== undefined && passing.command.type === 'writes'
+
+const isDecision = ({ phase }: Write): boolean => phase?.type === 'decide' || phase?.type === 'settle'
 
 /** `undefined`: the command is on its way. */
 type Refusal = ReturnReason | undefined
@@ -118,6 +126,8 @@ export class Forwarding {
   /** Present while numbers are being read (ADD8), or with `untilMs` during any other wait. */
   private waiting: { readonly replica: Replica; readonly behind: Passing[]; readonly untilMs?: number } | undefined
   private sequencer: Sequencer | undefined
+  /** Ordered commands that wait for the decision of a transaction across spaces (SEQ2). */
+  private locked: Passing[] = []
 
   constructor(host: ForwardingHost) {
     this.host = host
@@ -141,6 +151,7 @@ export class Forwarding {
   /** Call it when `refusalOf` may have another answer, or entries were applied. */
   resume(): void {
     const { waiting, host } = this
+    if (this.locked.length > 0) this.returnLocked()
     if (waiting?.untilMs === undefined) return
     const { replica, behind, untilMs } = waiting
     const isCurrent = replica === host.replica()
@@ -152,6 +163,17 @@ export class Forwarding {
     const sorted = [...behind.filter(isOrdered), ...behind.filter(next => !isOrdered(next))]
     const due = isOrdered(behind[0]!) ? sorted : behind
     for (const next of due) this.giveBack(next, isOver ? 'pending' : this.pass(replica, next))
+  }
+
+  private returnLocked(): void {
+    const { host, locked } = this
+    const nowMs = host.replica()?.leader === host.self ? host.clock.now() : Number.POSITIVE_INFINITY
+    this.locked = locked.filter(({ lockedUntilMs }) => lockedUntilMs! > nowMs)
+    for (const next of locked) if (next.lockedUntilMs! <= nowMs) this.giveBack(next, 'pending')
+  }
+
+  private awaitDecision(passing: Passing, lockedUntilMs: number): undefined {
+    this.locked.push({ ...kept(passing), lockedUntilMs })
   }
 
   private sequencerOf(replica: Replica): Sequencer {
@@ -174,13 +196,24 @@ export class Forwarding {
     const refusal = this.refusalOf(replica, passing)
     if (refusal !== undefined) return this.refuse(replica, passing, refusal)
     const sequencer = this.sequencerOf(replica)
+    const { command } = passing
     if (isOrdered(passing)) {
-      const locked = sequencer.isNext(passing.command, passing.after) ? sequencer.firstLocked(passing.command) : 0
-      if (locked >= 0) return locked === 0 ? 'pending' : this.split(replica, passing, locked)
+      if (!sequencer.isNext(passing.command, passing.after)) {
+        const untilMs = this.locked.find(({ session }) => session === passing.session)?.lockedUntilMs
+        return untilMs === undefined ? 'pending' : this.awaitDecision(passing, untilMs)
+      }
+      const at = sequencer.firstLocked(passing.command)
+      if (at > 0) return this.split(replica, passing, at)
+      if (at === 0) return this.awaitDecision(passing, passing.lockedUntilMs ?? this.host.clock.now() + lockWaitMs)
     }
+    // The commands that wait for a lock come right after a decision, before the next lock is taken.
+    const decided = this.locked.length > 0 && command.type === 'writes' ? command.writes.findIndex(isDecision) + 1 : 0
+    if (command.type === 'writes' && decided > 0 && decided < command.writes.length)
+      return this.split(replica, { ...passing, command }, decided)
     const result = propose(replica, passing, numbers)
     if (!result.ok) return result.reason
-    sequencer.appended(passing.command, isOrdered(passing), result.index)
+    sequencer.appended(command, isOrdered(passing), result.index)
+    if (decided > 0) for (const next of this.locked.splice(0)) this.giveBack(next, this.pass(replica, next))
     return undefined
   }
 

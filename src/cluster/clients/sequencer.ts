@@ -5,8 +5,9 @@
  *       only if it has appended that write in this term. So a command that was lost, returned or
  *       is still in another lane holds up those behind it, and Raft keeps the order from there on.
  * SEQ2  The leader appends no ordered write that would have to be repeated, because the repetition
- *       would follow the writes behind it. That is a write that meets the lock of an undecided
- *       transaction across spaces, and an addition to a number that the leader guesses wrong.
+ *       would follow the writes behind it. That is an addition to a number that the leader guesses
+ *       wrong, and a write that meets the lock of a transaction across spaces. Such a write waits
+ *       for the decision, and comes before the next lock.
  * SEQ3  If an entry that is not applied yet leaves that in doubt, the command waits for it.
  */
 import type { Index, Term } from '../../base/ids.ts'

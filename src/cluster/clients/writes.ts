@@ -23,8 +23,8 @@
  * WRITE6  Ordered writes enter the log in the order of their serials. A command names the
  *       unanswered one before it, and the leader does the rest (`sequencer.ts`). A leader of 0.8 or
  *       older cannot, so it gets the next command only when the last one has its answer.
- * WRITE7  An ordered write that would meet such a lock waits here, with the later ones behind it.
- *       The parts of commits across spaces pass them, because they release locks.
+ * WRITE7  An ordered write waits for such a lock at the leader, and the later ones behind it may
+ *       fill the window. The parts of commits across spaces then pass, because they release locks.
  */
 
 import { withDetails } from '../../base/error-details.ts'
@@ -33,7 +33,7 @@ import { timestamp } from '../../base/ids.ts'
 import { SerialWindow } from '../../base/serial-window.ts'
 import { randomId } from '../../peer-files/store.ts'
 import type { Clock, Random } from '../../platform.ts'
-import { type Integer, numberAfter } from '../../raft-group/additions/addition.ts'
+import { type Addition, type Integer, numberAfter } from '../../raft-group/additions/addition.ts'
 import { type AdditionOutcome, meaningOf } from '../../raft-group/additions/plain.ts'
 import type { AppliedWrite } from '../../raft-group/state-machine/apply.ts'
 import { type Command, needsOwnEntry, type SessionId, type Write } from '../../raft-group/state-machine/command.ts'
@@ -257,12 +257,9 @@ export class Writes {
     const resendAfterMs = this.host.resendAfterMs(this.pendingBytes)
     const progressMs = this.host.progressMs()
     const late = [...this.pending, ...this.queue].filter(write => deadlineOf(write, progressMs) <= now)
-    this.failEach(late, write => (this.lockThatHolds(write) ? busyError() : timeoutError(write.everSent)))
+    this.failEach(late, write => timeoutError(write.everSent))
     for (const write of this.busy) if (write.deadlineMs <= now) this.fail(write, busyError())
     for (const write of this.pending) {
-      const by = this.lockThatHolds(write)
-      const obstacle = by === undefined ? undefined : this.host.obstacleTo(by)
-      if (obstacle !== undefined) this.fail(write, obstacle)
       if (write.sent !== undefined && now - write.sent.atMs > resendAfterMs + hiddenMs(write.bytes)) this.unsend(write)
     }
     if (this.sessionSentAtMs !== undefined && now - this.sessionSentAtMs > resendAfterMs)
@@ -286,7 +283,7 @@ export class Writes {
       this.unsend(write)
       // A write with fewer copies was not in the first command, which may be the returned one.
       if (write.copies >= copies) write.copies--
-      const error = finalRefusal(reason, mayBeExecuted(write))
+      const error = finalRefusal(reason, mayBeExecuted(write)) ?? this.obstacleTo(write)
       if (error !== undefined) this.fail(write, error)
     }
   }
@@ -327,7 +324,6 @@ export class Writes {
 
   applied(session: SessionId, writes: readonly Answer[]): void {
     if (session !== this.session) return
-    const repeated: Pending[] = []
     for (const applied of writes) {
       const { serial, outcome } = applied
       const write = this.pending.get(serial)
@@ -337,29 +333,27 @@ export class Writes {
         this.unsend(write)
         continue
       }
-      const meaning = meaningFor(write, applied)
-      if (this.repeatsAtOnce(write, meaning)) repeated.push(write)
-      else this.answer(write, meaning, write.additions && applied.ops?.[0] && numberAfter(applied.ops[0]))
+      if (write.additions === undefined) this.answer(write, outcome)
+      else this.answerAdding(write, write.additions, applied)
     }
-    if (repeated.length > 0) this.sendAsNew(repeated)
     this.pump()
   }
 
-  private repeatsAtOnce({ isOrdered, phase }: Pending, { type }: WriteOutcome): boolean {
-    if (this.clientFloor !== undefined) return false
+  private answerAdding(write: Pending, additions: readonly Addition[], answer: Answer): void {
+    const { outcome, ops, marker, undecided } = answer
+    if (undecided !== undefined) return this.answer(write, { type: 'busy', by: undecided })
+    if (outcome.type !== 'conflict') return this.answer(write, outcome, ops?.[0] && numberAfter(ops[0]))
+    const meaning = meaningOf(write, additions, outcome, marker)
     // A refused settlement has rolled its transaction back (SET1), so all of that starts again.
-    return type === 'outdated' ? phase?.type !== 'settle' : type === 'busy' && isOrdered
+    if (meaning.type !== 'outdated' || this.clientFloor !== undefined || write.phase?.type === 'settle')
+      return this.answer(write, meaning)
+    this.remove(write)
+    this.sendAsNew(write)
   }
 
-  /** These writes were not executed. They keep their place before all that have not left yet. */
-  private sendAsNew(writes: readonly Pending[]): void {
-    const waiting = [...this.pending].filter(({ isOrdered, everSent }) => isOrdered && !everSent)
-    const renewed = [...writes, ...waiting].map(write => {
-      this.remove(write)
-      this.queuedBytes += write.bytes
-      return { ...write, serial: noSerial, sent: undefined, everSent: false, copies: 0 }
-    })
-    this.queue.unshift(...renewed)
+  private sendAsNew(write: Pending): void {
+    this.queue.push({ ...write, serial: noSerial, sent: undefined, everSent: false, copies: 0 })
+    this.queuedBytes += write.bytes
   }
 
   private answer(write: Pending, outcome: WriteOutcome, sum?: Integer): void {
@@ -377,18 +371,17 @@ export class Writes {
       if (!this.busy.has(write)) return
       const obstacle = this.host.obstacleTo(by)
       if (obstacle !== undefined) return this.fail(write, obstacle)
-      if (this.clientFloor === undefined) {
-        this.sendAsNew([write])
-        return this.pump()
-      }
       this.busy.delete(write)
-      write.done({ outcome: { type: 'busy', by } })
+      if (this.clientFloor !== undefined) return write.done({ outcome: { type: 'busy', by } })
+      this.sendAsNew(write)
+      this.pump()
     })
   }
 
-  /** WRITE7. The transaction that the write waits for, if it was certainly not executed. */
-  private lockThatHolds(write: Pending): string | undefined {
-    return write.isOrdered && !mayBeExecuted(write) ? this.host.lockOn(write) : undefined
+  /** Why a write that the leader has returned cannot get past a lock, as long as that holds. */
+  private obstacleTo(write: Pending): HarmonyError | undefined {
+    const by = write.isOrdered && !mayBeExecuted(write) ? this.host.lockOn(write) : undefined
+    return by === undefined ? undefined : this.host.obstacleTo(by)
   }
 
   /** Fails every write with `why`, which receives whether the write ever left this peer. */
@@ -451,12 +444,17 @@ export class Writes {
     while (count < this.queue.length && this.hasRoomFor(this.queue[count]!)) this.take(this.queue[count++]!)
     const taken = this.queue.splice(0, count)
     const going = this.unsent ? [...this.pending].filter(write => write.sent === undefined) : taken
-    // WRITE7: the writes that wait for a lock may fill the window.
-    if (this.queue.length > 0 && going.some(write => write.isOrdered && this.host.lockOn(write) !== undefined)) {
+    if (this.queue.length > 0 && this.isLocked) {
       for (const write of this.queue) if (isPart(write)) going.push(this.take(write))
       this.queue = this.queue.filter(write => !isPart(write))
     }
     this.unsent = !this.send(going)
+  }
+
+  /** WRITE7 */
+  private get isLocked(): boolean {
+    for (const write of this.pending) if (write.isOrdered) return this.host.lockOn(write) !== undefined
+    return false
   }
 
   private hasRoomFor({ bytes }: Pending): boolean {
@@ -527,18 +525,16 @@ export class Writes {
     return writes.length === unsent.length
   }
 
-  /** The ordered writes among these that may leave now (WRITE6, WRITE7). */
+  /** The ordered writes among these that may leave now (WRITE6). */
   private inTurn(unsent: readonly Pending[], keepsOrder: boolean): readonly Pending[] {
     const ordered = unsent.filter(({ isOrdered }) => isOrdered)
     const [first] = ordered
     if (first === undefined) return ordered
     // A leader that has returned a write would do so again, until it has the one before.
     if ((!keepsOrder || first.everSent) && this.before(first) !== undefined) return []
-    const end = ordered.findIndex(
-      (write, at) => (at > 0 && this.before(write) !== ordered[at - 1]) || this.host.lockOn(write) !== undefined,
-    )
+    const end = ordered.findIndex((write, at) => at > 0 && this.before(write) !== ordered[at - 1])
     const free = end < 0 ? ordered : ordered.slice(0, end)
-    return keepsOrder || free.length === 0 ? free : free.slice(0, commandEnd(free, 0, false))
+    return keepsOrder ? free : free.slice(0, commandEnd(free, 0, false))
   }
 
   /** The last ordered write before this one that has no answer. */
@@ -616,13 +612,6 @@ function deadlineOf({ deadlineMs, timeoutMs, bytes, everSent }: Pending, progres
 const isPart = ({ phase }: Pending): boolean => isAcrossSpaces(phase)
 
 const mayBeExecuted = ({ copies, mayBeMissed }: Pending): boolean => copies > 0 || mayBeMissed
-
-/** What the outcome of the plain write in the log means for this one. */
-function meaningFor(write: Pending, { outcome, marker, undecided }: Answer): WriteOutcome {
-  if (write.additions === undefined) return outcome
-  if (undecided !== undefined) return { type: 'busy', by: undecided }
-  return outcome.type === 'conflict' ? meaningOf(write, write.additions, outcome, marker) : outcome
-}
 
 /**
  * The end of the command that starts with writes[from].

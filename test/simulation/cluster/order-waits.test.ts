@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import type { Transaction } from '../../../src/index.ts'
 import { codeOf } from '../../support/outcomes.ts'
 
 const oneWayMs = 50
@@ -73,6 +74,32 @@ it('WRITE7 writes that wait for a lock and fill the window let its decision pass
   const later = Array.from({ length: 1500 }, (_, at) => db.put(['row', at], at))
   expect(await cluster.run(first)).toBe('done')
   expect(isAscending(await cluster.run(Promise.all(later)))).toBe(true)
+})
+
+it('SEQ2 a write gets its turn at a key that transactions lock without a pause', async () => {
+  const { cluster, db } = await roomOf('contended')
+  const { db: shop } = cluster.peer('p0')
+  let isSelling = true
+  const sell = async (): Promise<void> => {
+    const work = (tx: Transaction): void => void [tx.put('sold', true), tx.in(shop).add('sold', 1)]
+    while (isSelling) await shop.space('hall').transaction(work)
+  }
+  const sellers = [codeOf(sell()), codeOf(sell())]
+  const writes: Promise<{ readonly version: string }>[] = []
+  for (let n = 0; n < 30; n++) {
+    writes.push(db.add('sold', 1, { timeoutMs: 2000 }), db.put('other', n, { timeoutMs: 2000 }))
+    await cluster.advance(130)
+  }
+  expect(isAscending(await cluster.run(Promise.all(writes)))).toBe(true)
+  isSelling = false
+  await cluster.run(Promise.all(sellers))
+})
+
+it('WRITE6 a transaction does not wait behind a large put', async () => {
+  const { cluster, follower, db } = await roomOf('beside')
+  cluster.shape(follower.name, { bytesPerMs: 200 })
+  const writes = [db.put('photo', new Uint8Array(1_500_000)), db.transaction(tx => tx.put('note', 1))]
+  expect(await cluster.run(Promise.all(writes.map(codeOf)))).toEqual(['done', 'done'])
 })
 
 it('SEQ3 additions keep their pace beside transactions that leave their number in doubt', async () => {

@@ -312,6 +312,37 @@ describe('RPC12 time limits', () => {
     expect([await first, await run(db.get('k'))]).toMatchObject([{ code: 'NO_QUORUM', maybeCommitted: false }, 2])
   })
 
+  test('WRITE6 puts that wait for an import keep their order', async () => {
+    const { cluster, dbs, run } = await browserWith(2)
+    const [holder, db] = dbs
+    const value = 'x'.repeat(300)
+    for (const part of [0, 1, 2])
+      await run(db.batch(Array.from({ length: 1000 }, (_, at) => ({ type: 'put', key: [part, at], value }))))
+    const chunks: Uint8Array[] = []
+    await run(async () => {
+      const reader = holder.export().getReader()
+      for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value)
+    })
+    const file = new ReadableStream<Uint8Array>({
+      start(stream) {
+        for (const chunk of chunks) stream.enqueue(chunk)
+        stream.close()
+      },
+    })
+    let isImporting = true
+    const importing = holder.import(file, { replace: true }).finally(() => {
+      isImporting = false
+    })
+    const puts: Promise<{ readonly version: string }>[] = []
+    for (let after = 0; after < 30; after += isImporting ? 0 : 1) {
+      puts.push(db.put('text', puts.length))
+      await cluster.advance(3)
+    }
+    await run(importing)
+    const versions = (await run(Promise.all(puts))).map(({ version }) => version)
+    expect(versions).toEqual(versions.toSorted())
+  })
+
   test('a write that waits behind a full window goes on in another cluster', async () => {
     const { tabs, dbs, others, run } = await browserWith(2, 1)
     const [holder, db] = dbs

@@ -69,7 +69,7 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     const stale = await cluster.run(db.begin())
     await cluster.run(stale.scan({ prefix: 'row' }).toArray())
     await cluster.run(db.put(['row', 1], 1))
-    // Unlike `db.add`, a transaction that has read does not wait until the leader is sure (SEQ3).
+    // Unlike `db.add`, a transaction does not wait until the leader is sure (SEQ3).
     const adding = await cluster.run(Promise.all(times(100, () => db.begin())))
     await cluster.run(Promise.all(adding.map(tx => tx.get('open'))))
     stale.add('n', 1000)
@@ -128,7 +128,7 @@ export const scenes: Readonly<Record<string, () => Promise<void>>> = {
     const { cluster, leader, followers } = await roomOf('undecided')
     const { db } = followers[0]!
     for (const peer of [leader, ...followers]) await cluster.run(peer.db.space('home').put('open', true))
-    // Unlike `db.add`, a transaction that has read enters the log while the number is locked.
+    // Unlike `db.add`, a transaction enters the log while the number is locked.
     const taking = await cluster.run(leader.db.begin())
     await cluster.run(taking.get('open'))
     taking.add('n', -1, { min: 0 })
