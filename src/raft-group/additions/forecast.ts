@@ -56,7 +56,7 @@ export class Forecast {
   /** The last change of each key in those. */
   private readonly changes = new Map<string, { readonly at: Timestamp; readonly op: WriteOp }>()
   private readonly idempotencyKeys = new Set<string>()
-  private readonly serials = new Map<SessionId, Set<number>>()
+  private readonly sessions = new Map<SessionId, { readonly serials: Set<number>; floor: number }>()
   /** The keys that one of those writes may or may not change, and its timestamp. */
   private readonly doubtful = new Map<string, Timestamp>()
   /** Of the command that `plain` has returned, until it is proposed. */
@@ -152,7 +152,7 @@ export class Forecast {
     this.coming = undefined
     this.changes.clear()
     this.idempotencyKeys.clear()
-    this.serials.clear()
+    this.sessions.clear()
     this.doubtful.clear()
   }
 
@@ -166,9 +166,9 @@ export class Forecast {
 
   /** The state machine knows these writes now. */
   private forget({ session, writes }: Extract<Applied, { type: 'writes' }>): void {
-    const serials = this.serials.get(session)
+    const serials = this.sessions.get(session)?.serials
     for (const { serial } of writes) serials?.delete(serial)
-    if (serials?.size === 0) this.serials.delete(session)
+    if (serials?.size === 0) this.sessions.delete(session)
     for (const [text, at] of this.doubtful) {
       if (at > writes.at(-1)!.at) break
       this.doubtful.delete(text)
@@ -213,10 +213,8 @@ export class Forecast {
   }
 
   /** Whether the write is expected to be executed after all that is included. Notes any doubt. */
-  private judge({ session }: WritesCommand, write: Write, at: Timestamp, stored?: StoredNumbers): boolean {
-    const serials = this.serials.get(session) ?? new Set()
-    if (serials.has(write.serial) || this.machine.answersOf(session)?.has(write.serial) === true) return false
-    this.serials.set(session, serials.add(write.serial))
+  private judge(command: WritesCommand, write: Write, at: Timestamp, stored?: StoredNumbers): boolean {
+    if (!this.isFirstCopy(command, write)) return false
     const versions = write.checks.map(({ key }) => this.versionOf(key, stored))
     if (write.ranges.length > 0 || versions.includes(undefined) || this.needsDoubtful(write)) {
       for (const { key } of roughOps(write)) {
@@ -226,6 +224,16 @@ export class Forecast {
       }
     }
     return write.checks.every(({ at }, i) => (versions[i] ?? at) === at) && this.passes(write)
+  }
+
+  /** Notes its serial. A copy that comes after its client has got the answer is below the floor. */
+  private isFirstCopy({ session: id, floor }: WritesCommand, { serial }: Write): boolean {
+    const session = this.sessions.get(id) ?? { serials: new Set(), floor }
+    session.floor = Math.max(floor, session.floor)
+    const isFirst = !session.serials.has(serial) && serial >= session.floor && this.machine.isNew(id, serial)
+    session.serials.add(serial)
+    this.sessions.set(id, session)
+    return isFirst
   }
 
   private needsDoubtful(write: Write): boolean {

@@ -156,6 +156,10 @@ export class ApplyMachine {
   answersOf(session: SessionId): ReadonlyMap<number, Outcome> | undefined {
     return this.sessions.answersOf(session)
   }
+  /** See `Sessions.isNew`. */
+  isNew(session: SessionId, serial: number): boolean {
+    return this.sessions.isNew(session, serial)
+  }
   /** Whether a write with this idempotency key was committed, as far as that is remembered. */
   hasUsed(idempotencyKey: string): boolean {
     return this.sessions.lookupKey(idempotencyKey) !== undefined

@@ -152,6 +152,12 @@ export class Sessions {
     return this.sessions.get(id)?.outcomes
   }
 
+  /** Whether a write would be executed, and not answered as a repetition, as stale or as unknown. */
+  isNew(id: SessionId, serial: number): boolean {
+    const session = this.sessions.get(id)
+    return session !== undefined && session.lookup(serial) === undefined
+  }
+
   lookupKey(key: string): Outcome | undefined {
     return this.byKey.get(key)
   }

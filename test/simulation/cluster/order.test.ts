@@ -8,6 +8,10 @@ it('WRITE6 bursts keep their order through crashes, transfers and changes of the
   for (const seed of seedsOf(4, 1000)) expect(await burst(seed)).toEqual([])
 })
 
+it('SEQ2 the leader foresees that a copy which has waited for a lock is stale', async () => {
+  expect(await burst(153671403)).toEqual([])
+})
+
 it('WRITE6 bursts keep their order beside peers of 0.8', async () => {
   const other = await machinesOf('0.8')
   for (const seed of seedsOf(2, 200)) expect(await burst(seed, other)).toEqual([])
