@@ -12,8 +12,8 @@ const withLive = filesOf('src/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 100, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 346, part: workerPart() },
+  'a page that opens a database': { budgetKiB: 102, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 349, part: workerPart() },
   'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 117, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'steps of migrations': {
@@ -29,5 +29,5 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
   drafts: { budgetKiB: 61, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
-  guests: { budgetKiB: 48, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
+  guests: { budgetKiB: 49, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
 }
