@@ -1,6 +1,7 @@
 /** What a peer gets from the driver of its life, and what it tells the driver. */
 import type { HarmonyError } from '../base/errors.ts'
 import type { Store } from '../peer-files/store.ts'
+import type { SyncWatch } from '../peer-files/sync-watch.ts'
 import type { AwakeClock } from './awake-clock.ts'
 import type { State } from './life/machine.ts'
 import type { AcknowledgedCommits } from './peer-types.ts'
@@ -13,6 +14,8 @@ export interface Declaration {
 
 export interface PeerHost {
   readonly store: Store
+  /** Of the store's directory. */
+  readonly syncs: SyncWatch | undefined
   /** The clock for the time limits of clients. */
   readonly clientClock: AwakeClock
   /** The commits that the previous peer has acknowledged to its clients. */

@@ -27,6 +27,8 @@ export interface FileHost {
   /** Differs from `offset` if the write is misdirected. */
   placeOfWrite(offset: number, length: number, fileBytes: number, sectorBytes: number): number
   syncLatencyMs(): number
+  /** Whether the syncs of this file hang. If so, `resume` is called when that ends. */
+  holdsSync(name: string, resume: () => void): boolean
   readLatencyMs(): number
   droppedFrontGrainBytes(): number
   note(value: number): void
@@ -162,7 +164,8 @@ abstract class OpenFile {
       this.inFlight--
       if (this.inFlight === 0) for (const next of this.idle.splice(0)) next()
     })
-    this.incarnation.after(delayMs, `${this.name} ${what}`, ready)
+    const start = (): void => void this.incarnation.after(delayMs, `${this.name} ${what}`, ready)
+    if (what !== 'sync' || !this.host.holdsSync(this.name, start)) start()
   }
 }
 

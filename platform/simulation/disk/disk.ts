@@ -78,6 +78,7 @@ export class SimulatedDisk implements FileHost {
   private misdirections = 0
   private fault: { readonly at: number; readonly kind: DiskFault } | undefined
   private withoutPower = false
+  private hung: { readonly files: RegExp; readonly syncs: (() => void)[] } | undefined
 
   constructor(scheduler: Scheduler, name: string, options: Partial<DiskOptions> = {}) {
     this.scheduler = scheduler
@@ -154,6 +155,11 @@ export class SimulatedDisk implements FileHost {
     this.misdirections += count
   }
 
+  /** From now on, no sync of a file with such a name ends before `mend`. */
+  hang(files = /./): void {
+    this.hung = { files, syncs: this.hung?.syncs ?? [] }
+  }
+
   /** Cancels the requested faults that have not happened yet. */
   disarm(): void {
     this.syncFailures = 0
@@ -166,6 +172,8 @@ export class SimulatedDisk implements FileHost {
     this.disarm()
     this.slowSyncMs = 0
     this.full = false
+    for (const resume of this.hung?.syncs ?? []) resume()
+    this.hung = undefined
   }
 
   /**
@@ -314,6 +322,12 @@ export class SimulatedDisk implements FileHost {
     const usual = syncMsMin + this.random.unit() * (syncMsMax - syncMsMin)
     const held = this.slowSyncMs > 0 ? this.random.unit() * this.slowSyncMs : 0
     return held + (slowSyncEvery > 0 && this.random.below(slowSyncEvery) === 0 ? usual * 10 : usual)
+  }
+
+  holdsSync(name: string, resume: () => void): boolean {
+    if (this.hung?.files.test(name) !== true) return false
+    this.hung.syncs.push(resume)
+    return true
   }
 
   readLatencyMs(): number {

@@ -42,6 +42,7 @@ import { barrierMs } from './timing.ts'
 
 export interface LifeOptions extends PeerOptions {
   readonly storeOptions: StoreOptions
+  readonly syncs?: PeerHost['syncs']
   /** The store belongs to another process. The peer stops instead of replacing or reopening it. */
   readonly adopted?: true
   /** Whether another store on this device has the data of the room, or may have. */
@@ -395,6 +396,7 @@ export class Life {
     const peer: Peer = new Peer(this.options, {
       store,
       acknowledged,
+      syncs: this.options.syncs,
       clientClock: this.clientClock,
       state: () => this.state,
       // After damage, some staged data may be in the room already, and only the room knows which.

@@ -13,6 +13,8 @@
  *       while it reaches all voters. Only then is it shown as `ok`, and its join complete.
  * SERVERS5  The number outlasts a join that fails, so a server commits nothing alone between two
  *       attempts. `leave` and a join without the option end that (`peer-core/room/machine.ts`).
+ * SERVERS6  A server is not ready while one of its syncs has run for `hungMs`: it still answers,
+ *       but confirms no entry, so the others must not be stopped.
  */
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
@@ -33,6 +35,9 @@ interface Parts {
   home(): Group
   spaces(): Spaces
 }
+
+/** Far above a slow cloud volume. Time in which the process did not run is left out. */
+const hungMs = 2_000
 
 const configurationOf = (group: Group): Configuration => group.replica?.status().configuration ?? noMembers
 
@@ -94,11 +99,17 @@ export class DeclaredServers {
     return new HarmonyError('NO_QUORUM', message)
   }
 
-  /** SERVERS4 */
+  /** SERVERS6 */
+  get hasHungSync(): boolean {
+    const { syncs, clientClock } = this.host
+    return syncs !== undefined && syncs.longestMs(clientClock.now()) >= hungMs
+  }
+
+  /** SERVERS4, SERVERS6 */
   shown(health: PeerHealth): PeerHealth {
     if (this.count === 0 || (health !== 'ok' && health !== 'solo')) return health
     if (this.isPaused) return 'no-quorum'
-    return this.host.state().phase.type === 'member' && this.hasPlaces ? health : 'electing'
+    return !this.hasHungSync && this.host.state().phase.type === 'member' && this.hasPlaces ? health : 'electing'
   }
 
   /** Since the last call. A link that falls silent causes no other change of the status. */

@@ -2,7 +2,13 @@
  * `servers: N` where the seeded operator does not go: other data, other options, and the messages.
  */
 import { describe, expect, it } from 'vitest'
-import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
+import {
+  type ClusterOptions,
+  coreOf,
+  insideOf,
+  type SimulatedPeer,
+  simulate,
+} from '../../../platform/simulation/cluster.ts'
 import type { JoinOptions } from '../../../src/api/types.ts'
 import { coreJoin } from '../../../src/core-ports/join-options.ts'
 import { joinOnOpen } from '../../../src/database/joins.ts'
@@ -14,8 +20,8 @@ const idOf = ({ db }: SimulatedPeer) => db.cluster.status().self
 const votesOf = (peer: SimulatedPeer) => insideOf(peer)!.progress().raft.configuration.voters.length
 const fewer = (text: string) => ({ code: 'NO_QUORUM', message: expect.stringContaining(text), maybeCommitted: false })
 
-function site() {
-  const cluster = simulate(1)
+function site(options?: ClusterOptions) {
+  const cluster = simulate(1, options)
   const errors: string[] = []
   const peer = (name: string) =>
     cluster.peer(name, { onEvent: event => event.type === 'error' && errors.push(`${name}: ${event.error.message}`) })
@@ -355,5 +361,70 @@ describe('SERVERS5', () => {
     await cluster.run(goOn(a))
     for (const db of [a.db, a.db.space('shop')]) await cluster.run(db.put('seat', 'bob'))
     expect(healthOf(a)).toBe(health)
+  })
+})
+
+describe('SERVERS6', () => {
+  const healthsOf = (...peers: SimulatedPeer[]): string[] => {
+    const seen: string[] = []
+    for (const { db } of peers) db.cluster.subscribe(({ health }) => void (seen.at(-1) === health || seen.push(health)))
+    return seen
+  }
+
+  it.each([
+    ['leader', 'log'],
+    ['follower', 'log'],
+    ['leader', 'pages'],
+    ['follower', 'pages'],
+  ])('a %s is not ok while a sync of its %s hangs, and its subscribers hear of it', async (role, file) => {
+    const { cluster, a, b, c, ready, three } = site()
+    await three()
+    await cluster.advance(15_000)
+    const stuck = [a, b, c].find(({ db }) => db.cluster.status().role === role)!
+    const others = [a, b, c].filter(one => one !== stuck)
+    const [own, theirs] = [healthsOf(stuck), healthsOf(...others)]
+    cluster.world.process(stuck.name).disk.hang(new RegExp(file))
+    await cluster.run(others[0]!.db.put('seat', 'bob'))
+    const compacted = file === 'pages' ? stuck.db.compact() : Promise.resolve()
+    await cluster.advance(1800)
+    expect(own).toEqual(['ok'])
+    await cluster.advance(600)
+    expect(own).toEqual(['ok', 'electing'])
+    await cluster.advance(30_000)
+    expect(own).toEqual(['ok', 'electing'])
+    cluster.world.process(stuck.name).disk.mend()
+    await cluster.run<unknown>(compacted)
+    await ready(a, b, c)
+    await cluster.advance(500)
+    expect([own, theirs]).toEqual([['ok', 'electing', 'ok'], ['ok']])
+  })
+
+  it('servers whose syncs take 400 ms stay ok under steady writes', async () => {
+    const { cluster, a, b, c, three } = site({ disk: { syncMsMin: 400, syncMsMax: 400, slowSyncEvery: 0 } })
+    await three()
+    await cluster.advance(5000)
+    const seen = healthsOf(a, b, c)
+    const write = async ({ db, name }: SimulatedPeer): Promise<void> => {
+      for (let n = 0; n < 15; n++) await db.put(name, n)
+      await db.compact()
+    }
+    await cluster.run(Promise.all([a, b, c].map(write)))
+    expect(seen).toEqual(['ok'])
+  })
+
+  it('the time in which a server was suspended does not count', async () => {
+    const { cluster, a, b, c, three } = site()
+    await three()
+    const stuck = [a, b, c].find(({ db }) => db.cluster.status().role === 'follower')!
+    cluster.world.process(stuck.name).disk.hang()
+    void stuck.db.put('seat', 'bob').catch(() => {})
+    await cluster.advance(500)
+    stuck.freeze()
+    await cluster.advance(5000)
+    stuck.thaw()
+    await cluster.advance(200)
+    expect(insideOf(stuck)!.servers.hasHungSync).toBe(false)
+    await cluster.advance(1500)
+    expect(insideOf(stuck)!.servers.hasHungSync).toBe(true)
   })
 })
