@@ -29,7 +29,13 @@ import { Hub } from '../presence/hub.ts'
 import { BulkBacklog } from './bulk-backlog.ts'
 import { LeaderProbe } from './leader-probe.ts'
 import type { PeerEvent, PeerJoin, StartMesh } from './peer-types.ts'
-import { type Distance, PackedLink, type PackedLinkHost, splitAtParts } from './traffic/packed-link.ts'
+import {
+  consensusBytesMax,
+  type Distance,
+  PackedLink,
+  type PackedLinkHost,
+  splitAtParts,
+} from './traffic/packed-link.ts'
 import { RecentValues } from './traffic/recent-values.ts'
 import { Troubles } from './troubles.ts'
 import {
@@ -41,8 +47,6 @@ import {
   presenceType,
 } from './wire.ts'
 
-/** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */
-const consensusBytesMax = 1024 * 1024
 /** A link with a shorter round trip is in a local network, unless a server carries it. */
 const farRoundTripMs = 10
 const earlyMax = 64

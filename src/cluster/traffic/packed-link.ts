@@ -29,6 +29,8 @@ import type { RecentValues } from './recent-values.ts'
 export type Distance = 'near' | 'far'
 
 const nearBytesMin = 16 * 1024
+/** Larger messages take the bulk lane, so that heartbeats do not wait behind them. */
+export const consensusBytesMax = 1024 * 1024
 
 export interface PackedLinkHost {
   readonly peer: PeerId
@@ -73,7 +75,9 @@ export class PackedLink {
     const isThere = (key: string): boolean => !inMessage.has(key) && !this.other.lacks.has(key)
     const parts = writes.flatMap(partsIn).filter(({ key }) => isThere(keyText(key)))
     const data = pack(bytes, [...parts, ...this.formerValues(message, puts)])
-    this.remember(puts)
+    // A smaller delta of these would overtake them, and miss its base, at each attempt.
+    const isOvertaken = message.type === 'forward' && bytes.length > consensusBytesMax
+    this.remember(puts, isOvertaken ? '' : this.host.peer)
     return { type: 'packed', group: message.group, data }
   }
 
@@ -173,8 +177,8 @@ export class PackedLink {
     this.host.send(this.receiver.missed)
   }
 
-  private remember(puts: readonly Base[]): void {
-    for (const put of puts) this.host.recent.add(put, this.host.peer)
+  private remember(puts: readonly Base[], link: string = this.host.peer): void {
+    for (const put of puts) this.host.recent.add(put, link)
   }
 
   private malformed(): void {

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { insideOf } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
-import { seededRandom } from '../../../src/base/random.ts'
+import { randomBytes, seededRandom } from '../../../src/base/random.ts'
 import type { Transaction } from '../../../src/index.ts'
 import { codeOf } from '../../support/outcomes.ts'
 
@@ -50,11 +50,23 @@ it('WRITE6 a keystroke does not wait for the answer to the one before', async ()
 it('WRITE6 a small write has the time that the large one before it needs', async () => {
   const { cluster, follower, db } = await roomOf('slow line')
   cluster.shape(follower.name, { bytesPerMs: 200 })
-  const photo = new Uint8Array(1_500_000)
-  seededRandom(1).fill(photo)
+  const photo = randomBytes(seededRandom(1), 1_500_000)
   const { nowMs } = cluster
   expect(isAscending(await cluster.run(Promise.all([db.put('note', photo), db.put('note', 'no photo')])))).toBe(true)
   expect(cluster.nowMs - nowMs).toBeGreaterThan(10_000)
+})
+
+it('PACK1 a smaller photo is no delta of a large one, which it would overtake at each attempt', async () => {
+  // In a local network, there are deltas, but no uploads in parts.
+  const cluster = simulate('delta')
+  const peers = await cluster.peers(3)
+  for (const { name } of peers) cluster.shape(name, { roundTripMs: 4 })
+  await cluster.advance(3000)
+  const { db } = peers.find(({ db }) => db.cluster.status().role !== 'leader')!
+  await cluster.run(db.put('open', true))
+  const photo = randomBytes(seededRandom(1), 1_100_000)
+  const writes = [photo, photo.subarray(0, 70_000)].map(value => db.put('photo', value, { timeoutMs: 1000 }))
+  expect(isAscending(await cluster.run(Promise.all(writes)))).toBe(true)
 })
 
 it('WRITE7 a write that meets a lock holds back later writes', async () => {
