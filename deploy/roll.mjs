@@ -1,5 +1,6 @@
-// Replaces the outdated pods of a cell, each only while the other two have caught up. It uses
-// the present context of kubectl, and can be stopped and started again at any time:
+// Replaces the outdated pods of a cell or of three servers, each only while the other two have
+// caught up. It uses the present context of kubectl, and can be stopped and started again at any
+// time:
 //
 //   node deploy/roll.mjs [name of the StatefulSet]
 import { execFileSync, spawnSync } from 'node:child_process'

@@ -33,7 +33,7 @@ async function optionsOf(args: readonly string[]): Promise<Record<string, unknow
   return host.opts()
 }
 
-const inYaml = (name: string): string[] => textOf(name).match(/(?<=^ +- )(host|--.*)$/gm) ?? []
+const inYaml = (name: string): string[] => textOf(name).match(/(?<=^ +- )(host|serve|--.*)$/gm) ?? []
 
 describe('the command in', () => {
   test('the Dockerfile', async () => {
@@ -43,10 +43,13 @@ describe('the command in', () => {
 
   test.each([
     ['harmonydb.service', { dir: '/var/lib/harmonydb/rooms', metricsPort: 9464 }],
+    ['harmonydb-server.service', { dir: '/var/lib/harmonydb-server/room', servers: 3, host: '0.0.0.0', port: 8787 }],
     ['harmonydb-witness.service', { witnessDir: '/var/lib/harmonydb-witness', witnessTotalBytesMax: 10 * 2 ** 30 }],
   ])('the systemd unit %s', async (unit, options) => {
     const [, command = ''] = /^ExecStart=\S+ node \S+ (.*)$/m.exec(textOf(unit).replaceAll('\\\n', '')) ?? []
     expect(await optionsOf(command.split(/ +/))).toMatchObject(options)
+    // SIGHUP ends each of them with status 0.
+    expect(textOf(unit)).toMatch(/^Restart=always$/m)
   })
 
   test('the Compose file', async () => {
@@ -58,6 +61,14 @@ describe('the command in', () => {
     const service = /serviceName: (.*)/.exec(textOf('kubernetes.yaml'))?.[1]
     const cell = [0, 1, 2].map(number => `http://harmonydb-${number}.${service}:8787`)
     expect(await optionsOf(inYaml('kubernetes.yaml'))).toMatchObject({ cell, host: '0.0.0.0', port: 8787 })
+  })
+
+  test('the StatefulSet of servers', async () => {
+    const text = textOf('kubernetes-servers.yaml')
+    const [service, replicas] = ['serviceName', 'replicas'].map(field => new RegExp(`${field}: (.*)`).exec(text)?.[1])
+    const signaling = [0, 1, 2].map(number => `ws://harmonydb-server-${number}.${service}:8787/signal`)
+    const expected = { signaling, servers: Number(replicas), host: '0.0.0.0', port: 8787 }
+    expect(await optionsOf(inYaml('kubernetes-servers.yaml'))).toMatchObject(expected)
   })
 
   test('a file with an unknown flag would fail', () =>
@@ -200,11 +211,14 @@ describe.runIf(isDeep)('the programs that read them', () => {
     for (const part of ['"dial":"c:8787"', '"/rooms/eu.*"', '"app.example"']) expect(stdout).toContain(part)
   })
 
-  test.for(['harmonydb.service', 'harmonydb-witness.service'])('systemd-analyze verify %s', async (unit, { skip }) => {
-    const { stderr } = await run(find('systemd-analyze') ?? skip(), ['verify', pathOf(unit)])
-    // An unknown setting is only a warning.
-    expect(stderr).not.toContain(unit)
-  })
+  test.for(['harmonydb.service', 'harmonydb-server.service', 'harmonydb-witness.service'])(
+    'systemd-analyze verify %s',
+    async (unit, { skip }) => {
+      const { stderr } = await run(find('systemd-analyze') ?? skip(), ['verify', pathOf(unit)])
+      // An unknown setting is only a warning.
+      expect(stderr).not.toContain(unit)
+    },
+  )
 
   test('docker-compose config', async ({ skip }) => {
     const compose = find('docker-compose', 'docker-compose') ?? skip()
@@ -218,12 +232,17 @@ describe.runIf(isDeep)('the programs that read them', () => {
     await expect(run(compose, args, { HARMONYDB_HOST_KEY: '' })).rejects.toThrow('harmonydb host-key')
   })
 
-  test('Kubernetes takes the file, and roll.mjs never stops a second pod', async ({ skip }) => {
+  test.for([
+    { file: 'kubernetes.yaml', name: 'harmonydb', container: 'host', objects: 5 },
+    { file: 'kubernetes-servers.yaml', name: 'harmonydb-server', container: 'server', objects: 3 },
+  ])('Kubernetes takes $file, and roll.mjs never stops a second pod', async (set, { skip }) => {
+    const { file: manifest, name, container, objects } = set
     const [client, peer, port] = await freePorts(3)
     const [store, peers] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`]
     const kubectl = find('kubectl', 'kubernetes-client') ?? skip()
     const server = find('kube-apiserver', 'kubernetes-server') ?? skip()
     started(find('etcd', 'etcd') ?? skip(), [
+      `--data-dir=etcd-${name}`,
       `--listen-client-urls=${store}`,
       `--advertise-client-urls=${store}`,
       `--listen-peer-urls=${peers}`,
@@ -259,8 +278,8 @@ describe.runIf(isDeep)('the programs that read them', () => {
     await ask('label', 'namespace', 'default', 'pod-security.kubernetes.io/warn=restricted')
     const apply = (file: string) =>
       ask('apply', '--dry-run=server', '--validate=strict', '--warnings-as-errors', '-f', file)
-    expect((await apply(pathOf('kubernetes.yaml'))).stdout.match(/created \(server dry run\)/g)).toHaveLength(5)
-    writeFileSync(folder.in('wrong.yaml'), textOf('kubernetes.yaml').replace('Parallel', 'Together'))
+    expect((await apply(pathOf(manifest))).stdout.match(/created \(server dry run\)/g)).toHaveLength(objects)
+    writeFileSync(folder.in('wrong.yaml'), textOf(manifest).replace('Parallel', 'Together'))
     await expect(apply(folder.in('wrong.yaml'))).rejects.toThrow('podManagementPolicy')
 
     const cluster = { server: `https://127.0.0.1:${port}`, 'certificate-authority': 'certificates/apiserver.crt' }
@@ -277,13 +296,13 @@ describe.runIf(isDeep)('the programs that read them', () => {
     const until = (tags: string) => expect.poll(images, { interval: 1000, timeout: 60_000 }).toEqual([...tags])
     // There is no node, so the test reports for it.
     const status = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } })
-    const ready = (pod: number) => ask('patch', 'pod', `harmonydb-${pod}`, '--subresource=status', '-p', status)
-    await ask('apply', '-f', pathOf('kubernetes.yaml'))
+    const ready = (pod: number) => ask('patch', 'pod', `${name}-${pod}`, '--subresource=status', '-p', status)
+    await ask('apply', '-f', pathOf(manifest))
     await until('111')
     for (const pod of [0, 2]) await ready(pod)
-    await ask('set', 'image', 'statefulset/harmonydb', 'host=registry.example/my-app:2')
+    await ask('set', 'image', `statefulset/${name}`, `${container}=registry.example/my-app:2`)
     const env = { KUBECONFIG: folder.in('kubeconfig'), HOME: folder.path, PATH: dirname(kubectl) }
-    const rolled = once(started(process.execPath, [pathOf('roll.mjs')], env), 'exit')
+    const rolled = once(started(process.execPath, [pathOf('roll.mjs'), name], env), 'exit')
     for (const [tags, replaced] of [
       ['121', 1],
       ['221', 0],
