@@ -436,7 +436,7 @@ export abstract class LocalSpace implements SpaceCore {
     // It keeps its serial, and so its place. A repeated one is sent, to learn what became of it.
     if (write.isOrdered && !name.isRepeated && this.readable.holdsBack(write))
       return this.readable.writeLater(write.timeoutMs, timeoutMs => this.writeNamed({ ...write, timeoutMs }, name))
-    // Any other write is sent even if its condition cannot hold: later serials must not overtake it.
+    // Others are sent even if their condition cannot hold: later serials must not overtake them.
     const checks = this.readable.checksOf(write)
     const request =
       as?.id === undefined

@@ -152,7 +152,7 @@ export class Sessions {
     return this.sessions.get(id)?.outcomes
   }
 
-  /** Whether a write would be executed, and not answered as a repetition, as stale or as unknown. */
+  /** Whether a write would be executed: its session is open, and its serial is new. */
   isNew(id: SessionId, serial: number): boolean {
     const session = this.sessions.get(id)
     return session !== undefined && session.lookup(serial) === undefined
