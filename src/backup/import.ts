@@ -13,6 +13,7 @@
  */
 
 import type { ImportProgress } from '../api/types.ts'
+import * as advice from '../base/advice.ts'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
@@ -236,10 +237,7 @@ class Import {
     const to = before + count
     if (position >= to && (position > to || mark === known)) return
     if (position > before && this.source.file === undefined)
-      throw new HarmonyError(
-        'EXISTS',
-        'a part of another file was imported before; pass { replace: true } to delete it',
-      )
+      throw new HarmonyError('EXISTS', `a part of another file was imported before; ${advice.replace} to delete it`)
     // Only binary files, in which each entry is one row, are continued within a batch.
     const rest = ops.slice(Math.max(0, position - before))
     const rows = await withoutOlderBlocks(
@@ -340,7 +338,7 @@ class Import {
 }
 
 const hasData = (): HarmonyError =>
-  new HarmonyError('EXISTS', 'this database has data; import into an empty one, or pass { replace: true } to delete it')
+  new HarmonyError('EXISTS', `this database has data; import into an empty one, or ${advice.replace} to delete it`)
 
 const ofWitness = (): HarmonyError =>
   invalid(
@@ -348,7 +346,7 @@ const ofWitness = (): HarmonyError =>
   )
 
 const otherFile = (): HarmonyError =>
-  new HarmonyError('EXISTS', 'this database has a part of another file; pass { replace: true } to delete it first')
+  new HarmonyError('EXISTS', `this database has a part of another file; ${advice.replace} to delete it first`)
 
 const isSame = (a: Row | undefined, b: Row | undefined): boolean =>
   a?.position === b?.position && a?.mark === b?.mark && a?.clearing === b?.clearing

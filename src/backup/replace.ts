@@ -3,6 +3,7 @@
  * they take one. Otherwise the file is staged in the database first (`core-ports/replacement/`).
  */
 
+import * as advice from '../base/advice.ts'
 import { equalBytes, isInRange } from '../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { timestamp } from '../base/ids.ts'
@@ -282,6 +283,6 @@ function unfinished(cause: HarmonyError): HarmonyError {
 
 function isPrepared(id: string, space: Uint8Array | undefined): HarmonyError {
   const where = space === undefined ? '' : ` in the space ${shownKey(partsOf(space))}`
-  const message = `nothing was deleted, because the transaction ${JSON.stringify(id)} is prepared${where}; commit it or roll it back where it was begun (prepared.commit, prepared.rollback), or wait until it expires, then try again`
+  const message = `nothing was deleted, because the transaction ${JSON.stringify(id)} is prepared${where}; commit it or roll it back where it was begun (${advice.decidePrepared}), or wait until it expires, then try again`
   return new HarmonyError('CONFLICT', message, { retryable: true })
 }

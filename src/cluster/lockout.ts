@@ -11,6 +11,7 @@
  * SEAL3  A removed device is sent no entry, until its application calls `join` after it has left.
  */
 
+import * as advice from '../base/advice.ts'
 import { concatBytes, equalBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { hexDecode, hexEncode } from '../base/hex.ts'
@@ -30,8 +31,7 @@ export const encodeIds = (ids: readonly string[]): Uint8Array => concatBytes(...
 export const decodeIds = (bytes: Uint8Array): readonly string[] =>
   Array.from({ length: bytes.length / idBytes }, (_, at) => hexEncode(bytes.subarray(at * idBytes, (at + 1) * idBytes)))
 
-export const roomHasMoved =
-  'the room has moved to a new link. This device keeps its data and drafts: join by that link, or call cluster.move({ force: true }) if none of your devices has it'
+export const roomHasMoved = `the room has moved to a new link. This device keeps its data and drafts: join by that link, ${advice.forceMove}`
 
 export const movedError = (maybeCommitted = false): HarmonyError =>
   new HarmonyError('NO_QUORUM', roomHasMoved, { maybeCommitted })

@@ -1,4 +1,5 @@
 /** Errors that explain why a peer cannot serve a request. */
+import * as advice from '../base/advice.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { PeerId } from '../base/ids.ts'
 import { sharedError } from '../base/shared-error.ts'
@@ -19,8 +20,7 @@ interface Seen {
   readonly isLasting?: boolean
 }
 
-export const wayOut =
-  "If most voters are gone for good, call cluster.recover on one device, and let the others join with onConflict: 'merge'"
+export const wayOut = `If most voters are gone for good, ${advice.recoverOne}`
 
 type Linked = Pick<Seen['links'], 'adverts' | 'qualityOf'>
 
@@ -49,6 +49,18 @@ export const downloadingError = (maybeCommitted: boolean): HarmonyError =>
     maybeCommitted,
   })
 
+/**
+ * Says with which of these peers the last handshake has failed, and what helps. That peer runs, so
+ * a recovery would split the room.
+ */
+export function refusalAmong(ids: readonly PeerId[], troubles: Troubles | undefined): string | undefined {
+  const id = ids.find(one => troubles?.refusals.has(one))
+  if (id === undefined) return undefined
+  const { code, message } = troubles!.refusals.get(id)!
+  const remedy = code === 'UNAUTHORIZED' ? 'Give all peers the same secret' : 'Update the older one'
+  return `the last handshake with ${id} has failed (${message}). ${remedy}`
+}
+
 /** Says which voters are missing, and what brings them back. */
 export function noQuorumError(seen: Seen, lost?: LostVote): HarmonyError {
   const { id: self, links, configuration, maybeCommitted } = seen
@@ -70,9 +82,11 @@ export function noQuorumError(seen: Seen, lost?: LostVote): HarmonyError {
   const isOffline = links.open && troubles?.isOffline === true && (missing.length > 0 || voters.length === 0)
   const next = seen.isLasting === true ? wayOut : 'Try again in a moment'
   const how = (): string => {
-    if (!links.open) return 'Join the room to reach the others'
+    if (!links.open) return advice.joinToReach
     if (isOffline) return 'This peer looks for the others once the network is back'
     if (voters.length === 0) return 'To admit it, most voters of the room must be online'
+    const refusal = refusalAmong(missing, troubles)
+    if (refusal !== undefined) return `T${refusal.slice(1)}`
     if (servers.some(id => troubles?.farewells.has(id))) return `Start the server again. ${next}`
     // Silence does not tell at which end the fault is.
     if (servers.length > 0)
@@ -81,7 +95,7 @@ export function noQuorumError(seen: Seen, lost?: LostVote): HarmonyError {
     return `Writes need a majority of the voters online. ${next}`
   }
   const unfilled = vacant === 0 ? '' : `, and ${vacant} of ${voters.length} servers must still be replaced`
-  const message = `${isOffline ? `${offlineReason}: ` : ''}${why}${unfilled}. ${how()}. Reads with consistency 'local' still answer`
+  const message = `${isOffline ? `${offlineReason}: ` : ''}${why}${unfilled}. ${how()}. Reads with ${advice.localReads} still answer`
   return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
 }
 
@@ -90,8 +104,7 @@ const fork =
 
 /** ROOM_CONFLICT reports a fork. Requests get NO_QUORUM, so that apps go on as they do offline. */
 export function forkError(code: 'ROOM_CONFLICT' | 'NO_QUORUM', maybeCommitted = false): HarmonyError {
-  const remedy =
-    "This peer keeps its data, and reads with consistency 'local' answer. Join with onConflict: 'merge' to add them to the room, or with 'discard-local' to give them up, or call recover to go on with them"
+  const remedy = `This peer keeps its data, and reads with ${advice.localReads} answer. ${advice.endFork}`
   return new HarmonyError(code, `${fork} ${remedy}`, { maybeCommitted })
 }
 
@@ -104,7 +117,7 @@ export interface LostVote {
 /** FORK7 */
 export const explainLostVote = ({ voter, survivor }: LostVote) => ({
   cause: `the only voter, ${voter}, runs on an old copy of its files from before it got the vote, so it cannot lead`,
-  remedy: `Unless an absent member has taken the vote since, call cluster.recover on ${survivor}, or on a member with newer data. Then let the others join with onConflict: 'merge' or 'discard-local'`,
+  remedy: `Unless an absent member has taken the vote since, ${advice.recoverSurvivor} ${survivor}, or on a member with newer data. Then ${advice.followRecovery}`,
 })
 
 /** The codes are those of `forkError`. */

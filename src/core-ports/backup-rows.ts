@@ -1,5 +1,6 @@
 /** The rows that exports and imports work on. `raft-group/system-rows.ts` has their table. */
 
+import * as advice from '../base/advice.ts'
 import { type ByteRange, equalBytes, keySuccessor } from '../base/bytes.ts'
 import { withDetails } from '../base/error-details.ts'
 import { HarmonyError } from '../base/errors.ts'
@@ -59,7 +60,7 @@ export const underReplacement = (): HarmonyError =>
   withDetails(
     new HarmonyError(
       'TIMEOUT',
-      'an import is replacing the data, and ends once the database can write; retry later, or pass a longer timeoutMs. If a witness is full, raise its limit',
+      `an import is replacing the data, and ends once the database can write; retry later, or pass ${advice.longerTimeout}. If a witness is full, raise its limit`,
     ),
     { awaitsData: true },
   )

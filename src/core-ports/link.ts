@@ -9,6 +9,7 @@
  * Its characters need no escaping in a URL. A later release may add fields before the checksum,
  * which this one skips. A link contains the secret, so no error repeats any part of it.
  */
+import * as advice from '../base/advice.ts'
 import { base64UrlDecode, base64UrlEncode } from '../base/base64.ts'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { crc32c } from '../base/checksum.ts'
@@ -59,7 +60,7 @@ export function encodeLink({ room, secret, signaling, former = [] }: LinkedRoom)
 export function decodeLink(given: string): LinkedRoom {
   const link = given.slice(given.lastIndexOf('#') + 1).trim()
   if (!link.startsWith(prefix)) {
-    const message = `this is no link of a room: those begin with "${prefix}", and come from cluster.share() on a peer`
+    const message = `this is no link of a room: those begin with "${prefix}", and ${advice.linkSource}`
     throw new HarmonyError('VALIDATION', message)
   }
   const bytes = link.length > lengthMax ? undefined : base64UrlDecode(link.slice(prefix.length))

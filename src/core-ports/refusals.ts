@@ -1,5 +1,6 @@
 /** The errors for writes that had no effect, as the peer answers them. */
 
+import * as advice from '../base/advice.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { WriteOutcome } from '../cluster/clients/writes.ts'
 import type { WriteCheck } from '../raft-group/state-machine/command.ts'
@@ -36,7 +37,7 @@ export function refusalOf(outcome: WriteOutcome, checks: Checks, id = ''): Harmo
       return conflict(failedText(outcome, checks))
     case 'held': {
       const by = JSON.stringify(outcome.by)
-      const message = `the prepared transaction ${by} has locked a key that this changes; commit it or roll it back (prepared.commit, prepared.rollback), or wait until it expires, then retry`
+      const message = `the prepared transaction ${by} has locked a key that this changes; commit it or roll it back (${advice.decidePrepared}), or wait until it expires, then retry`
       return new HarmonyError('CONFLICT', message, { retryable: true })
     }
     case 'refusedAddition':
@@ -61,11 +62,11 @@ export function refusalOf(outcome: WriteOutcome, checks: Checks, id = ''): Harmo
         `a transaction ${name} is already prepared, or was decided recently; choose another id`,
       )
     case 'full': {
-      const message = `too many transactions are prepared (the limit is ${preparedMax} with ${preparable}); commit or roll back some of them first (see prepared.list)`
+      const message = `too many transactions are prepared (the limit is ${preparedMax} with ${preparable}); commit or roll back some of them first (${advice.listPrepared})`
       return new HarmonyError('TOO_LARGE', message, { retryable: true })
     }
     case 'unknown': {
-      const message = `no transaction ${name} is prepared (see prepared.list), nor among the newest ${decidedMax} decided ones; if it did exist, read the keys that it was to write`
+      const message = `no transaction ${name} is prepared (${advice.listPrepared}), nor among the newest ${decidedMax} decided ones; if it did exist, read the keys that it was to write`
       return new HarmonyError('VALIDATION', message)
     }
     case 'decided':

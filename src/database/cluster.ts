@@ -16,6 +16,7 @@ import type {
   Recovered,
   ShareOptions,
 } from '../api/types.ts'
+import * as advice from '../base/advice.ts'
 import { outsideScope } from '../base/async-context.ts'
 import { isHarmonyError } from '../base/errors.ts'
 import { isId128 } from '../base/ids.ts'
@@ -240,7 +241,7 @@ export class ClusterFacade extends Handle implements Cluster {
 
   private async order(order: CoreOrder, id: string): Promise<void> {
     this.assertOpen()
-    if (!isId128(id)) throw invalid(`a member's id has 32 hexadecimal digits (see cluster.members()), not ${shown(id)}`)
+    if (!isId128(id)) throw invalid(`a member's id has 32 hexadecimal digits (see ${advice.members}), not ${shown(id)}`)
     await this.admin.order(order, id)
   }
 
@@ -252,7 +253,7 @@ export class ClusterFacade extends Handle implements Cluster {
   async transferLeadership(to?: string): Promise<void> {
     this.assertOpen()
     if (to !== undefined && !isId128(to))
-      throw invalid(`a member's id has 32 hexadecimal digits (see cluster.members()), not ${shown(to)}`)
+      throw invalid(`a member's id has 32 hexadecimal digits (see ${advice.members}), not ${shown(to)}`)
     await this.admin.transferLeadership(to)
   }
 

@@ -4,6 +4,7 @@
  * (`locks/lock-service.ts`).
  */
 
+import * as advice from '../base/advice.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { PeerId, Term } from '../base/ids.ts'
 import { randomBytes } from '../base/random.ts'
@@ -221,6 +222,6 @@ function late({ timeoutMs, message }: Pending): HarmonyError {
   const what = message.mode === 'exclusive' ? 'an exclusive lock' : 'a shared lock'
   return new HarmonyError(
     'TIMEOUT',
-    `waited ${Math.round(timeoutMs)} ms for ${what}: other transactions hold it, or there is no leader. Retry, or raise timeoutMs`,
+    `waited ${Math.round(timeoutMs)} ms for ${what}: other transactions hold it, or there is no leader. Retry, or ${advice.raiseTimeout}`,
   )
 }

@@ -5,6 +5,7 @@
  *         the room's data. While a merge has items, it has the former data if it is `local`, and
  *         the room's if the caller has asked for those.
  */
+import * as advice from '../base/advice.ts'
 import { HarmonyError } from '../base/errors.ts'
 import type { Holding } from '../core-ports/holding.ts'
 import { pause } from '../core-ports/pause.ts'
@@ -70,6 +71,6 @@ const noData = (code: 'NO_QUORUM' | 'TIMEOUT', cause?: HarmonyError): HarmonyErr
 const amidMerge = (): HarmonyError =>
   new HarmonyError(
     'CONFLICT',
-    "a merge has yet to add some of this device's data to the room; export again once it has ended. Until then, consistency 'local' exports the data from before the merge, and 'linearizable' those of the room",
+    `a merge has yet to add some of this device's data to the room; export again once it has ended. Until then, ${advice.localReads} exports the data from before the merge, and 'linearizable' those of the room`,
     { retryable: true },
   )

@@ -4,6 +4,7 @@
  */
 
 import type { ClusterStatus, DatabaseEvent } from '../api/types.ts'
+import type { Servers } from '../base/readiness.ts'
 import type { PeerEvent, PeerStatus, PeerSummary } from '../cluster/peer-types.ts'
 import type { Holding } from '../core-ports/holding.ts'
 import type { CoreStatus, DraftData, DraftRooms, StatusSnapshot } from '../core-ports/ports.ts'
@@ -63,6 +64,8 @@ export interface StatusSource {
   draftData(): DraftData
   peerSummary(): PeerSummary
   peerStatus(): PeerStatus
+  /** @param shown The health in `peerSummary`. */
+  servers(shown: PeerSummary['health']): Servers | undefined
   merge(): ClusterStatus['merge']
   hasMoved(): boolean
   coreStatus(status: PeerStatus): CoreStatus
@@ -95,6 +98,7 @@ export class StatusFeed {
     return lazily({
       cluster: () => latest.cluster,
       members: () => latest.members,
+      servers: () => latest.servers,
       status: () => this.status(),
       timeline: this.source.timeline,
       draftRooms: this.source.draftRooms,
@@ -158,15 +162,15 @@ export class StatusFeed {
 
   private makeStatusSnapshot(): StatusSnapshot {
     const { source } = this
+    // Both are of one moment, so that a reason never contradicts the health.
+    let made: Pick<StatusSnapshot, 'cluster' | 'servers'> | undefined
+    const both = () => {
+      made ??= this.clusterAndServers()
+      return made
+    }
     return lazily({
-      cluster: () => {
-        const merge = source.merge()
-        return {
-          ...clusterStatus(source.peerSummary()),
-          ...(merge && { merge }),
-          ...(source.hasMoved() && { witness: 'moved' }),
-        }
-      },
+      cluster: () => both().cluster,
+      servers: () => both().servers,
       members: () => members(source.peerStatus(), source.platform.kind),
       status: () => this.status(),
       timeline: source.timeline,
@@ -174,6 +178,16 @@ export class StatusFeed {
       holding: source.holding,
       draftData: source.draftData,
     })
+  }
+
+  private clusterAndServers(): Pick<StatusSnapshot, 'cluster' | 'servers'> {
+    const { source } = this
+    const merge = source.merge()
+    const summary = source.peerSummary()
+    return {
+      cluster: { ...clusterStatus(summary), ...(merge && { merge }), ...(source.hasMoved() && { witness: 'moved' }) },
+      servers: source.servers(summary.health),
+    }
   }
 
   private status(): CoreStatus {
@@ -201,6 +215,9 @@ function lazily(
     },
     get draftData() {
       return make.draftData()
+    },
+    get servers() {
+      return make.servers()
     },
     get cluster() {
       made.cluster ??= make.cluster()

@@ -20,6 +20,7 @@
  * is not a member of it; recovery can then run again.
  */
 
+import * as advice from '../base/advice.ts'
 import { HarmonyError } from '../base/errors.ts'
 import {
   type ClusterId,
@@ -330,7 +331,7 @@ function noData({ permanentFiles }: Store) {
   const file = stagedFileIn(permanentFiles)
   if (file === undefined) return refused('this peer holds no data: give it a new directory and let it join again')
   return refused(
-    `this peer has set its data aside in the file "${file}", for a switch or a merge that has not ended. Keep this directory, and open the app so that it goes on. If that room is gone, call cluster.leave() and cluster.share(), or save the data with "harmonydb backup --consistency local"`,
+    `this peer has set its data aside in the file "${file}", for a switch or a merge that has not ended. Keep this directory, and open the app so that it goes on. If that room is gone, ${advice.shareAnew} with "harmonydb backup --consistency local"`,
   )
 }
 

@@ -6,6 +6,7 @@
  * version at a moment is the one in the tree, if it is not newer; otherwise, of all that were
  * displaced later, the one that was displaced first, if it had begun by then.
  */
+import * as advice from '../base/advice.ts'
 import { compareParts, copyBytes } from '../base/bytes.ts'
 import { HarmonyError } from '../base/errors.ts'
 import { type Timestamp, timestamp } from '../base/ids.ts'
@@ -25,10 +26,7 @@ const beganAt = ({ value, valueFrom, valueTo }: Row): Timestamp => timestampOf(v
 /** @throws HarmonyError VALIDATION: there is no history. */
 function pastOf({ past }: View): PastVersions {
   if (past !== undefined) return past
-  throw new HarmonyError(
-    'VALIDATION',
-    'this database keeps no past versions: open it with the option history, for example history: { bytes: 2 ** 28 }',
-  )
+  throw new HarmonyError('VALIDATION', `this database keeps no past versions: ${advice.keepHistory}`)
 }
 
 /** So many rows of the tree count as one page. */

@@ -3,7 +3,9 @@
  *
  * TIME5  What throws is tried again with growing pauses. After ten tries it is kept as failed.
  */
+
 import type { TimerFailure } from '../api/timer-types.ts'
+import * as advice from '../base/advice.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { shown } from '../core-ports/options.ts'
 import type { TimerRow } from '../core-ports/timer-rows.ts'
@@ -34,7 +36,7 @@ export function failureOf(
   cause: unknown,
 ): TimerFailure {
   const isFinal = tries >= triesMax
-  const next = isFinal ? 'it is kept until db.timers.retry or db.timers.delete' : 'it will be tried again'
+  const next = isFinal ? `it is kept until ${advice.endTimer}` : 'it will be tried again'
   const message = `try ${tries} of "${name}" (timer ${shown(id)}) has failed: ${textOf(cause)}; ${next}`
   return { type: 'timerFailed', id, name, tries, isFinal, message, cause }
 }

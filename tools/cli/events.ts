@@ -1,6 +1,7 @@
 /** How `serve` and `host` print what happens: as text, or as one JSON object for each event. */
 import { inspect } from 'node:util'
 import type { DatabaseEvent } from '../../src/index.ts'
+import { forCommands } from './advice.ts'
 import { describe } from './exit-status.ts'
 import type { Output } from './output.ts'
 
@@ -9,8 +10,12 @@ export type Tell = (event: string, fields: Readonly<Record<string, unknown>>, li
 /** The process keeps running if standard output is closed. */
 export function teller(json: boolean, output: Output): Tell {
   return (event, fields, lines) => {
+    const { message } = fields
+    const advised = typeof message === 'string' && { message: forCommands(message) }
     // Messages may have several lines, and parts from others. None must look like an event.
-    const texts = json ? [JSON.stringify({ event, ...fields })] : lines.map(line => line.replaceAll('\n', '\n    '))
+    const texts = json
+      ? [JSON.stringify({ event, ...fields, ...advised, time: new Date().toISOString() })]
+      : lines.map(line => forCommands(line).replaceAll('\n', '\n    '))
     for (const text of texts) output.line(text).catch(() => {})
   }
 }

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { messageOf } from '../../src/base/errors.ts'
 import { type ErrorCode, HarmonyError, isHarmonyError } from '../../src/index.ts'
+import { forCommands } from './advice.ts'
 
 export const exitStatus = {
   done: 0,
@@ -91,7 +92,7 @@ export interface Failure {
 }
 
 export function failureOf(error: unknown): Failure {
-  if (error instanceof CommandExit) return { status: error.status, text: error.message }
+  if (error instanceof CommandExit) return { status: error.status, text: forCommands(error.message) }
   if (isHarmonyError(error)) return { status: statusOfCode(error.code), text: describe(error) }
   // A bug or a failure of the system: a report needs the stack.
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
@@ -101,20 +102,8 @@ export function failureOf(error: unknown): Failure {
 export function describe(error: unknown): string {
   if (!isHarmonyError(error)) return messageOf(error)
   const effect = error.maybeCommitted ? ' (the write may have been committed)' : ''
-  let { message } = error
-  for (const [inPrograms, here] of spellings) message = message.replaceAll(inPrograms, here)
-  return `${error.code}: ${message}${effect}`
+  return `${error.code}: ${forCommands(error.message)}${effect}`
 }
-
-/** Messages name options as programs write them. */
-const spellings = [
-  ['pass { replace: true }', 'add --replace'],
-  ["onConflict: 'discard-local'", '--discard-local'],
-  ["consistency 'local'", '--consistency local'],
-  ['with metrics.port', 'with --metrics-port'],
-  ['cluster.members()', 'harmonydb members'],
-  ['prepared.commit, prepared.rollback', 'harmonydb prepared'],
-] as const
 
 /** Wraps the error of a system call in a HarmonyError. */
 export function systemFailure(what: string, cause: unknown): HarmonyError {

@@ -5,6 +5,7 @@ import { type CommonOptions, withTarget } from './data-commands.ts'
 import { describe, usage } from './exit-status.ts'
 import { askHost } from './host-target.ts'
 import type { Output } from './output.ts'
+import { reasonOf, shownServers } from './readiness.ts'
 import { isOfHost } from './target.ts'
 
 const startMsMax = 2_000
@@ -29,14 +30,20 @@ const conflictMeaning = "the room holds a second database, which does not get th
 export async function status(options: CommonOptions, output: Output): Promise<void> {
   if (options.room === undefined && options.dir !== undefined && isOfHost(options.dir))
     return statusOfHost(resolve(options.dir), options, output)
-  await withTarget(options, 'existing', output, async (db, { through, dir }) => {
+  await withTarget(options, 'existing', output, async (db, { core, through, dir }) => {
     if (through === 'directory') await hasStarted(db)
     const cluster = db.cluster.status()
     const members = db.cluster.members()
     const numbers = db.status()
-    const reason = cluster.health === 'no-quorum' ? await refusalOf(db) : undefined
+    const { servers } = core.statusSnapshot()
+    const unready = reasonOf(servers)
+    // Without a quorum, the reason begins with the code that calls get.
+    const code = servers?.unready?.type === 'disk-full' ? 'QUOTA' : 'NO_QUORUM'
+    const reason = cluster.health !== 'no-quorum' ? unready : unready ? `${code}: ${unready}` : await refusalOf(db)
     if (options.json) {
-      await output.line(JSON.stringify({ dir, through, cluster, reason, members, status: numbers }))
+      const own = servers?.declared ? { declared: servers.declared, ready: unready === undefined, reason: unready } : {}
+      const shown = servers && { ...own, vacant: servers.vacant }
+      await output.line(JSON.stringify({ dir, through, cluster, reason, members, status: numbers, servers: shown }))
       return
     }
     const { storage, cache, log, prepared, spaces } = numbers
@@ -47,6 +54,7 @@ export async function status(options: CommonOptions, output: Output): Promise<vo
       `peer       ${cluster.self}, ${cluster.role}`,
       `cluster    ${cluster.clusterId}, ${room === undefined ? 'no room' : `room ${room}`}`,
       `voters     ${shownVoters(cluster, members)}`,
+      ...(servers === undefined ? [] : [`servers    ${shownServers(servers)}`]),
       ...(cluster.witness === undefined ? [] : [`witness    ${cluster.witness}: ${witnessMeanings[cluster.witness]}`]),
       `level      ${cluster.level}`,
       `health     ${cluster.health}, leader ${cluster.leader ?? 'none'}, term ${cluster.term}`,

@@ -23,6 +23,7 @@ import {
   isHarmonyError,
 } from '../../src/index.ts'
 import type { Directory } from '../../src/platform.ts'
+import { forCommands } from './advice.ts'
 import { readNamedFile, usage } from './exit-status.ts'
 import { hasHost, hostDirDefault, reachHost } from './host-target.ts'
 import type { Output } from './output.ts'
@@ -105,7 +106,7 @@ export async function openTarget(location: TargetLocation, opening: Opening, not
         encryptionKey,
         ...(opening === 'past' ? { historyBytes: Number.POSITIVE_INFINITY } : {}),
         onEvent: event => {
-          if (event.type === 'repaired') note(`repaired: ${event.message}`)
+          if (event.type === 'repaired') note(`repaired: ${forCommands(event.message)}`)
         },
       })
       const db = createDatabase(core, undefined, { live: createLivePage, random: nodeRandom })

@@ -16,6 +16,7 @@
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'
+import * as advice from '../../../src/base/advice.ts'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { loadPackage } from '../native-package.ts'
 import { isEarlyBun } from '../runtime.ts'
@@ -90,15 +91,11 @@ const reloadAdvice = `. If a development server has run this module again (hot r
 
 Then restart the server.`
 
-/** Test runners and Next.js run the code of a page in several processes at once. */
-const pageAdvice =
-  'If this code is meant for a browser, see docs/guides/test-components.md (Vitest) or docs/guides/nextjs.md in the package harmonydb'
-
 function inUse(directory: string): HarmonyError {
   const pid = holderOf(join(directory, lockName))
   const holder = pid === undefined ? 'another process' : `process ${pid}${pid === process.pid ? ' (this one)' : ''}`
   const mayBeOwn = pid === process.pid || (pid === undefined && process.platform === 'win32')
-  const message = `${directory} is in use by ${holder}: close the database there, or choose another directory. ${pageAdvice}`
+  const message = `${directory} is in use by ${holder}: ${advice.closeThere}`
   return new HarmonyError('LOCKED', mayBeOwn ? message + reloadAdvice : message)
 }
 

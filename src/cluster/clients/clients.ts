@@ -3,6 +3,7 @@
  * writes, locks and watches.
  */
 
+import * as advice from '../../base/advice.ts'
 import type { ByteRange } from '../../base/bytes.ts'
 import type { CommitBudget } from '../../base/commit-budget.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -562,7 +563,7 @@ export class Clients {
     const now = this.host.clock.now()
     const late = [...this.locals].filter(([, untilMs]) => untilMs <= now)
     for (const [done] of late) {
-      const message = 'this peer has not read its log, or a snapshot, in time; try again, or set a longer timeoutMs'
+      const message = `this peer has not read its log, or a snapshot, in time; try again, or set ${advice.longerTimeout}`
       if (this.locals.delete(done)) done(new HarmonyError('TIMEOUT', message))
     }
   }

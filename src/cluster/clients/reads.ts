@@ -8,6 +8,7 @@
  * READ2  A `bounded` read may use the last successful round if that round *began* within the
  *       allowed staleness.
  */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { Index } from '../../base/ids.ts'
 import type { Clock } from '../../platform.ts'
@@ -101,7 +102,7 @@ export class Reads {
     const error = (): HarmonyError =>
       new HarmonyError(
         'TIMEOUT',
-        "no leader confirmed the read in time, or this process was too busy; try again, with fewer calls at once, or read with consistency 'local'",
+        `no leader confirmed the read in time, or this process was too busy; try again, with fewer calls at once, or read with ${advice.localReads}`,
       )
     this.drop(late, error)
   }

@@ -27,6 +27,7 @@
  *       fill the window. The parts of commits across spaces then pass, because they release locks.
  */
 
+import * as advice from '../../base/advice.ts'
 import { withDetails } from '../../base/error-details.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
@@ -677,6 +678,6 @@ export function timeoutError(everSent: boolean): HarmonyError {
   if (everSent) return unknownError('no answer came in time')
   return new HarmonyError(
     'TIMEOUT',
-    'the write did not reach a leader in time and was not made; try again, or set a longer timeoutMs',
+    `the write did not reach a leader in time and was not made; try again, or set ${advice.longerTimeout}`,
   )
 }

@@ -2,6 +2,7 @@
  * Adds spaces to the directory and removes them, with ordinary writes that have conditions. So if
  * two peers create the same one at once, one of them wins.
  */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { type ClusterId, groupId, type Timestamp, timestamp } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -118,7 +119,7 @@ export class DirectoryChanges {
 
 /** A user holds a transaction that has found nothing in this space. */
 function neededAbsent(by: string): HarmonyError {
-  const message = `the prepared transaction ${JSON.stringify(by)} has read that this space does not exist; commit it or roll it back (prepared.commit, prepared.rollback), or wait until it expires, then retry`
+  const message = `the prepared transaction ${JSON.stringify(by)} has read that this space does not exist; commit it or roll it back (${advice.decidePrepared}), or wait until it expires, then retry`
   return new HarmonyError('CONFLICT', message, { retryable: true })
 }
 

@@ -3,6 +3,7 @@
  * voters. Any peer accepts one and repeats it to the leader until its own replica shows the result,
  * or the time is up.
  */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { Done } from '../../platform.ts'
@@ -50,13 +51,13 @@ export class AdminRequests {
       !(isMove(order) || membersOf(configuration).includes(id))
     ) {
       return done(
-        new HarmonyError('VALIDATION', `"${id}" is not a member of this cluster; cluster.members() lists them`),
+        new HarmonyError('VALIDATION', `"${id}" is not a member of this cluster; ${advice.members} lists them`),
       )
     }
     if (order === 'promote' && hasWitnessVote(configuration))
-      return done(new HarmonyError('VALIDATION', 'only the witness votes in this room: see cluster.setWitness'))
+      return done(new HarmonyError('VALIDATION', `only the witness votes in this room: ${advice.seeWitness}`))
     if (order === 'promote' && isForServers(configuration, about) && about(id)?.server === false) {
-      const message = `"${id}" is not a server, and only servers vote in this room: start it with role 'server', or let everyone vote (voters: 'everyone')`
+      const message = `"${id}" is not a server, and only servers vote in this room: ${advice.letVote}`
       return done(new HarmonyError('VALIDATION', message))
     }
     if (this.pending.length >= ordersMax)

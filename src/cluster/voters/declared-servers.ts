@@ -16,24 +16,33 @@
  * SERVERS6  A server is not ready while one of its syncs has run for `hungMs`: it still answers,
  *       but confirms no entry, so the others must not be stopped.
  */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
-import type { PeerId } from '../../base/ids.ts'
+import type { ClusterId, PeerId } from '../../base/ids.ts'
+import type { Servers, Unready } from '../../base/readiness.ts'
 import { noMembers } from '../../peer-files/group-replay.ts'
 import type { Configuration } from '../../raft/types.ts'
 import type { Group } from '../group.ts'
 import { isArriving } from '../life/health.ts'
-import { serversIn } from '../life/machine.ts'
+import { fullDiskIn, joinIn, serversIn } from '../life/machine.ts'
+import { otherData } from '../life/messages.ts'
 import type { Links } from '../links.ts'
 import type { PeerHost } from '../peer-host.ts'
 import type { PeerHealth } from '../peer-types.ts'
-import { isReachable } from '../refusals.ts'
+import { isReachable, missingVoters, refusalAmong } from '../refusals.ts'
 import type { Spaces } from '../spaces/spaces.ts'
+import { isVacant } from './voting.ts'
 
 interface Parts {
   readonly links: Links
   /** The group of space 0. */
   home(): Group
   spaces(): Spaces
+  cluster(): ClusterId
+  /** Why the peer takes no part in its cluster, whoever is there. */
+  inactive(): HarmonyError | undefined
+  /** `quorumMissing` was reported for the present outage. */
+  isLasting(): boolean
 }
 
 /** Far above a slow cloud volume. Time in which the process did not run is left out. */
@@ -50,7 +59,7 @@ export const keptVote = (): HarmonyError =>
 export class DeclaredServers {
   private readonly host: PeerHost
   private readonly parts: Parts
-  private lastShown: PeerHealth | undefined
+  private lastShown: string | undefined
 
   constructor(host: PeerHost, parts: Parts) {
     this.host = host
@@ -83,9 +92,22 @@ export class DeclaredServers {
 
   missingError(maybeCommitted: boolean): HarmonyError {
     const cause = this.hasFailed
-      ? `the join as one of ${this.count} servers has failed, so this one takes no writes. Join again, or call cluster.leave() to work alone`
+      ? `the join as one of ${this.count} servers has failed, so this one takes no writes. ${advice.joinOrLeave}`
       : `only ${this.linked} of ${this.count} servers are connected, so this one takes no writes. Start the others, or check their signalling`
-    return new HarmonyError('NO_QUORUM', `${cause}. Reads with consistency 'local' still answer`, { maybeCommitted })
+    const message = `${this.conflict ?? cause}. Reads with ${advice.localReads} still answer`
+    return new HarmonyError('NO_QUORUM', message, { maybeCommitted })
+  }
+
+  /** Says so if this server's cluster cannot commit, and a linked server has other data. */
+  get conflict(): string | undefined {
+    const home = this.parts.home()
+    if (this.count === 0 || !home.hasData || (home.leader !== undefined && !this.lacksVotes(home))) return undefined
+    const own = this.parts.cluster()
+    const rivals = [...this.parts.links.adverts.values()].filter(
+      ({ cluster, hasData, server }) => hasData && server === true && cluster !== own,
+    )
+    const [other] = rivals.map(({ cluster }) => cluster).sort()
+    return other && otherData(own, other, this.count)
   }
 
   /** SERVERS3. The vote of this running server cannot become vacant, so it must stay. */
@@ -95,7 +117,7 @@ export class DeclaredServers {
     const { self, adverts } = this.parts.links
     const isVoter = configurationOf(home).voters.includes(id) && (id === self || adverts.has(id))
     if (!isWorking || !isVoter || 2 * (this.linked - 1) > this.count) return undefined
-    const message = `without ${id}, ${this.linked - 1} of ${this.count} servers would be no majority. Start another server first. To go on with fewer, restart them all without the option servers`
+    const message = `without ${id}, ${this.linked - 1} of ${this.count} servers would be no majority. Start another server first. To go on with fewer, restart them all ${advice.withoutServers}`
     return new HarmonyError('NO_QUORUM', message)
   }
 
@@ -109,13 +131,21 @@ export class DeclaredServers {
   shown(health: PeerHealth): PeerHealth {
     if (this.count === 0 || (health !== 'ok' && health !== 'solo')) return health
     if (this.isPaused) return 'no-quorum'
-    return !this.hasHungSync && this.host.state().phase.type === 'member' && this.hasPlaces ? health : 'electing'
+    return this.unready(health) === undefined ? health : 'electing'
+  }
+
+  /** @param shown The health that the application is told, which may also wait for a merge. */
+  status(health: PeerHealth, shown: PeerHealth): Servers | undefined {
+    const declared = this.count
+    const vacant = configurationOf(this.parts.home()).voters.filter(isVacant).length
+    if (declared === 0) return vacant === 0 ? undefined : { declared, vacant }
+    return { declared, vacant, unready: shown === 'ok' ? undefined : (this.unready(health) ?? { type: 'joining' }) }
   }
 
   /** Since the last call. A link that falls silent causes no other change of the status. */
   hasChanged(health: PeerHealth): boolean {
     const before = this.lastShown
-    this.lastShown = this.count > 0 ? this.shown(health) : undefined
+    this.lastShown = this.count > 0 ? JSON.stringify([health, this.isPaused, this.unready(health)]) : undefined
     return this.lastShown !== before
   }
 
@@ -128,7 +158,7 @@ export class DeclaredServers {
     const groups = [...spaces.directory.spaces.byName.values()].map(row => spaces.groupOf(row))
     const isSettled = (group: Group | undefined): boolean =>
       group !== undefined && (group.isOver || (group.hasCaughtUp && group.replica?.status().changePending === false))
-    return spaces.directory.isCurrent && [this.parts.home(), ...groups].every(isSettled) && this.hasPlaces
+    return spaces.directory.isCurrent && [this.parts.home(), ...groups].every(isSettled) && !this.lackOfPlace
   }
 
   /** SERVERS5 */
@@ -136,7 +166,49 @@ export class DeclaredServers {
     return this.host.declaration()?.join === 'ended'
   }
 
-  private get hasPlaces(): boolean {
+  /**
+   * SERVERS4, SERVERS6. Undefined if this server is ready. The first condition decides that. The
+   * rest only chooses the cause that an operator must mend first.
+   */
+  private unready(health: PeerHealth): Unready | undefined {
+    const state = this.host.state()
+    const { phase } = state
+    const isLed = health === 'ok' || health === 'solo'
+    const lack = this.lackOfPlace
+    const { hasHungSync } = this
+    if (isLed && !this.isPaused && !hasHungSync && phase.type === 'member' && lack === undefined) return undefined
+
+    if (health === 'left') return { type: 'left' }
+    if (fullDiskIn(phase) !== undefined) return { type: 'disk-full' }
+    if (hasHungSync) return { type: 'disk-hung' }
+    const { links } = this.parts
+    const home = this.parts.home()
+    const configuration = configurationOf(home)
+    const missing = [...missingVoters(links.self, links, configuration)].sort()
+    const refusal = isLed ? undefined : refusalAmong(missing, links.troubles)
+    const message = this.parts.inactive()?.message ?? this.conflict ?? refusal
+    if (message !== undefined) return { type: 'told', message }
+    const { voters } = configuration
+    const { linked, count } = this
+    if (voters.length === 0 && home.leader === undefined) return { type: 'not-admitted' }
+    const isAlone = voters.length === 1 && voters[0] === links.self
+    if (linked < count && (isAlone || this.areMissing))
+      return { type: 'few-servers', linked, hasOwnData: isAlone && home.hasData }
+    if (isAlone) {
+      const isInRoom = [...links.adverts.values()].some(({ standing }) => standing === 'member')
+      return { type: isInRoom || joinIn(state)?.servers?.mayFound !== false ? 'joining' : 'no-room' }
+    }
+    if (home.leader === undefined) {
+      const isLost = missing.length > 0 && 2 * (missing.length + voters.filter(isVacant).length) >= voters.length
+      return isLost ? { type: 'no-majority', missing, isLasting: this.parts.isLasting() } : { type: 'no-leader' }
+    }
+    // A leader that has fallen silent is known for a moment longer.
+    const isBehind = !home.hasCaughtUp && !missing.includes(home.leader)
+    return isBehind || lack === undefined ? { type: 'catching-up' } : lack
+  }
+
+  /** In the first space in which this server has no safe place. */
+  private get lackOfPlace(): Unready | undefined {
     const { links } = this.parts
     const spaces = this.parts.spaces()
     const home = configurationOf(this.parts.home())
@@ -145,15 +217,26 @@ export class DeclaredServers {
     // Five servers that declare three get five votes, and the operator may know of only three.
     const reachesEnough = (voters: readonly PeerId[]): boolean =>
       2 * (voters.filter(isHere).length - (voters.length > this.count ? 1 : 0)) > voters.length
-    const hasPlace = ({ voters, outgoing }: Configuration): boolean =>
-      voters.length >= this.count &&
-      reachesEnough(voters) &&
-      [voters, outgoing].every(half => (isSpare ? half.every(isHere) : half.length === 0 || half.includes(links.self)))
-    if (!hasPlace(home)) return false
-    return [...spaces.directory.spaces.byName.values()].every(row => {
+    const lackIn = (configuration: Configuration): Unready | undefined => {
+      const { voters, outgoing } = configuration
+      if (voters.length < this.count) return { type: 'few-votes', votes: voters.length }
+      const hasPlace = (half: readonly PeerId[]): boolean =>
+        isSpare ? half.every(isHere) : half.length === 0 || half.includes(links.self)
+      if (reachesEnough(voters) && hasPlace(voters) && hasPlace(outgoing)) return undefined
+      const missing = [...missingVoters(links.self, links, configuration)].sort()
+      if (missing.length === 0) return { type: 'no-vote' }
+      return !reachesEnough(voters)
+        ? { type: 'few-voters', missing }
+        : isSpare
+          ? { type: 'spare', missing }
+          : { type: 'no-vote' }
+    }
+    let lack = lackIn(home)
+    for (const row of spaces.directory.spaces.byName.values()) {
       const group = spaces.groupOf(row)
-      return group === undefined ? hasPlace(row.birth) : group.isOver || hasPlace(configurationOf(group))
-    })
+      if (group?.isOver !== true) lack ??= lackIn(group === undefined ? row.birth : configurationOf(group))
+    }
+    return lack
   }
 
   /** This one included. */

@@ -2,6 +2,7 @@
  * Calls that need a level. Any peer accepts one, and repeats it to the leader until its own replica
  * has committed that level, the leader refuses, or the time is up.
  */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import { buildLevel, levelRefusal, levelTooHigh } from '../../base/levels.ts'
@@ -103,7 +104,7 @@ const late = (): HarmonyError =>
 const remedies: Record<LevelObstacle['why'], (ids: string) => string> = {
   old: ids => `the HarmonyDB of ${ids} is too old, and no newer peer can take over the vote: update it`,
   unknown: ids => `the version of ${ids} is not known: connect to it, or remove it if it is gone`,
-  levelMax: ids => `levelMax of ${ids} is lower: raise or remove that option`,
+  levelMax: ids => `levelMax of ${ids} is lower: ${advice.raiseLevelMax}`,
 }
 
 /** Names the peers that are in the way, and what to do about each. */

@@ -1,4 +1,5 @@
 /** What a device tells its application about the witness: a pure function. */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { hasWitnessVote, isWitnessed } from '../../raft/configuration.ts'
 import type { Replica } from '../../raft-group/replica.ts'
@@ -29,11 +30,9 @@ interface Facts {
   readonly isDownloading: boolean
 }
 
-const refill =
-  'This device keeps its data. Call cluster.recover on the device with the newest data to refill the witness'
-const follow = "join with onConflict: 'merge' or 'discard-local' to go on from the data of the witness"
-const choose =
-  "This device keeps its data. To keep both sides, join with onConflict: 'merge'. To discard what only the witness has, call cluster.recover or cluster.move({ force: true }) on the device with the newest data"
+const refill = `This device keeps its data. ${advice.refillWitness}`
+const follow = advice.followWitness
+const choose = `This device keeps its data. ${advice.chooseSide}`
 const makeSpace =
   'Keep this device, because the witness lacks its data until there is space. After a move, the operator can free that of the sealed room with harmonydb witness delete'
 export const witnessIsFull =

@@ -27,6 +27,7 @@
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
+import * as advice from '../../base/advice.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -66,12 +67,11 @@ export interface StagingHost {
 
 /** A merge may wait for weeks, for a level or a newer page. The screen must not stop that long. */
 const stalledMs = 30_000
-const leftBehind =
-  'this device had data that the moved room lacks. A lost device may have written them, or the room may have changed them since. They were not brought along: cluster.conflicts() lists them'
+const leftBehind = `this device had data that the moved room lacks. A lost device may have written them, or the room may have changed them since. They were not brought along: ${advice.listConflicts}`
 
 function withRemedy(cause: unknown): unknown {
   if (!isHarmonyError(cause, 'QUOTA')) return cause
-  const message = `this device has no space for a copy of its data, and keeps them (${cause.message}); free space, or join with onConflict: 'discard-local' to give them up`
+  const message = `this device has no space for a copy of its data, and keeps them (${cause.message}); free space, or ${advice.discard}`
   return new HarmonyError('QUOTA', message, { cause })
 }
 

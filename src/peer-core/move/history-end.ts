@@ -1,4 +1,5 @@
 /** SEAL7: where the history of a room has ended for the one to which it has moved. */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import { clusterId } from '../../base/ids.ts'
 import type { Life } from '../../cluster/life/driver.ts'
@@ -48,5 +49,5 @@ export function isContradicted({ replica, witness }: Peer): boolean {
 export const unprovenCommits = (): HarmonyError =>
   new HarmonyError(
     'ROOM_CONFLICT',
-    "this device has commits that the moved room may lack, and a lost device may have made them: join with onConflict: 'merge' to bring them along, or with 'discard-local'",
+    `this device has commits that the moved room may lack, and a lost device may have made them: ${advice.bringOrDiscard}`,
   )

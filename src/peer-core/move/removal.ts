@@ -1,4 +1,5 @@
 /** SEAL3: records the removal of a device, which may be off, and its return. */
+import * as advice from '../../base/advice.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { Life } from '../../cluster/life/driver.ts'
@@ -29,7 +30,7 @@ export async function recordRemoval(life: Life, rows: Rows, device: PeerId): Pro
     } else if (asked.add(report).size > unansweredPipesMax) break
     else server!.send({ type: 'dismiss', device, isRemoved: true })
   }
-  const message = `the witness has not recorded the removal of ${device}, which may read once more before it leaves: update its server, or call cluster.move`
+  const message = `the witness has not recorded the removal of ${device}, which may read once more before it leaves: ${advice.updateWitness}`
   return new HarmonyError('VERSION_MISMATCH', message)
 }
 

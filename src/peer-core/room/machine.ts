@@ -30,6 +30,7 @@
  * SWITCH2  A switch that fails before the store is dropped returns to the old link.
  * SWITCH3  After that only its call ends. The device keeps the new link until `leave`.
  */
+import * as advice from '../../base/advice.ts'
 import { assert, unreachable } from '../../base/assert.ts'
 import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { type Home, isAtHome, roomHash, roomHashOf } from '../../cluster/life/home.ts'
@@ -618,8 +619,7 @@ function join(machine: Machine, given: JoinCall): void {
   begin(machine, kind, [...jobs, { type: 'enter', join: asked, replaces: stay !== undefined }], [call])
 }
 
-const foreignCopy =
-  "this device has data of a room that it has left: join with onConflict: 'merge' to bring them along, or with 'discard-local' to discard them"
+const foreignCopy = `this device has data of a room that it has left: ${advice.bringOrDiscard} to discard them`
 
 /** SEAL8 */
 function joinFormer(machine: Machine, call: JoinCall): void {

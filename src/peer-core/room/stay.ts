@@ -11,6 +11,7 @@
  * INVITE7  A device with nothing yet (`holding.ts`) commits and confirms nothing alone, from the
  *       call of `join` on. Only a join with `merge` lets it: its writes then come along.
  */
+import * as advice from '../../base/advice.ts'
 import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { decodeHome, type KnownHome, roomHash } from '../../cluster/life/home.ts'
@@ -216,12 +217,7 @@ export class Stays {
         const { desired, phase } = life.current
         if (phase.type === 'member' || isInVain()) end()
         else if (desired.type !== 'room')
-          end(
-            new HarmonyError(
-              'ABORTED',
-              'this peer left the room while it was joining; to return, call cluster.join again',
-            ),
-          )
+          end(new HarmonyError('ABORTED', `this peer left the room while it was joining; ${advice.joinToReturn}`))
       }
       let cancel: Cancel
       // A download on a slow line may take much longer.

@@ -7,6 +7,7 @@
  *   56 200  encrypted, with bytes 0…11 bound to it: the format that the store would have without
  *           encryption (u32), its bytes 16…140
  */
+import * as advice from '../../base/advice.ts'
 import { copyBytes, viewOf } from '../../base/bytes.ts'
 import {
   checkBytes,
@@ -47,11 +48,11 @@ export function openBlock(block: Uint8Array, encryption: Pick<Encryption, 'keys'
 const otherKey = (): HarmonyError =>
   new HarmonyError(
     'UNAUTHORIZED',
-    'this database is encrypted with another key: open it with the encryptionKey that it was created with; if that is lost, so is this copy',
+    `this database is encrypted with another key: ${advice.rightKey}; if that is lost, so is this copy`,
   )
 
 export const notEncrypted = (): HarmonyError =>
   new HarmonyError(
     'VALIDATION',
-    'this database was created without encryption: open it without encryptionKey; to encrypt its data, import a backup of it into a new database',
+    `this database was created without encryption: ${advice.noKey}; to encrypt its data, import a backup of it into a new database`,
   )

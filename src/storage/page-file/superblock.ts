@@ -38,6 +38,7 @@
  * A later version must keep bytes 0…15 and the length that the checksum covers, so that this one
  * can tell "newer" from "damaged".
  */
+import * as advice from '../../base/advice.ts'
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { copyBytes, equalBytes, viewOf } from '../../base/bytes.ts'
@@ -213,7 +214,7 @@ function decrypted(block: Uint8Array, encryption: Encryption | undefined): Decod
   const opened = encryption?.openBlock(block)
   if (opened === undefined) {
     if (encryption !== undefined) return { state: 'damaged' }
-    const message = 'this database is encrypted: open it with its encryptionKey, or on the command line with --key-file'
+    const message = `this database is encrypted: ${advice.needsKey}`
     return { state: 'refused', refusal: new HarmonyError('UNAUTHORIZED', message) }
   }
   if ('refusal' in opened) return { state: 'refused', refusal: opened.refusal }

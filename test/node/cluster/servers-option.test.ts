@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { collection, generateSecret, openDatabase, startSignalingServer } from '../../../platform/node/entry.ts'
-import { bundle, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
+import { bundle, eventOf, runHere, startServe, temporaryFolder } from '../cli-kit.ts'
 
 const folder = temporaryFolder()
 const secret = generateSecret()
@@ -29,7 +29,11 @@ test.for([
 async function serve(dir: string, ...flags: string[]) {
   const options = { cwd: folder.path, env: { HARMONYDB_SECRET: secret } }
   const server = await startServe((await bundle()).cli, ['--dir', dir, '--room', 'shop', ...flags], options)
-  onTestFinished(async () => expect(await server.stop()).toBe(0))
+  onTestFinished(async () => {
+    expect(await server.stop()).toBe(0)
+    // A new server gives up a cluster of its own, but has left none.
+    expect(server.lines.filter(line => eventOf(line, 'member')?.change === 'left')).toEqual([])
+  })
   return () => fetch(`${server.url}ready`).then(async answer => `${answer.status} ${await answer.text()}`)
 }
 
@@ -45,6 +49,25 @@ test('under --rules, /ready answers 503 until all three run', async () => {
   for (const ready of early) expect(await ready()).toBe('503 {"ready":false}')
   for (const ready of [...early, await serve('c', ...flags)])
     await expect.poll(ready, { timeout: 60_000 }).toBe('200 {"ready":true}')
+})
+
+test('/ready, status and the log give one reason, and recover says to stop the server', async () => {
+  const dir = folder.in('lone')
+  const flags = ['--dir', dir, '--room', 'lone', '--servers', '3']
+  const server = await startServe((await bundle()).cli, flags, { env: { HARMONYDB_SECRET: secret } })
+  onTestFinished(async () => expect(await server.stop()).toBe(0))
+  const { reason, time } = await server.line(line => eventOf(line, 'unready'), 'the reason')
+  expect(reason).toContain('only 1 of 3 servers are connected')
+  expect(new Date(time as string).toISOString()).toBe(time)
+  expect(await (await fetch(`${server.url}ready`)).json()).toEqual({ ready: false, reason })
+  const { out } = await runHere(['status', '--dir', dir])
+  expect(out).toContain('servers    3 declared, this one is not ready\n')
+  expect(out).toContain(`${reason}\n`)
+  const { servers } = JSON.parse((await runHere(['status', '--dir', dir, '--json'])).out)
+  expect(servers).toEqual({ declared: 3, ready: false, reason, vacant: 0 })
+  const { status, err } = await runHere(['recover', dir, '--yes'])
+  expect([status, err]).toEqual([5, expect.stringContaining('stop it first')])
+  expect(err).not.toContain('Vitest')
 })
 
 const collections = { seats: collection({ schema: z.object({ id: z.string() }), key: 'id' }) }

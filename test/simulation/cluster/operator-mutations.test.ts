@@ -21,7 +21,7 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
       ['|| this.servers.count > 0', ''],
     ],
   },
-  SERVERS4: { seed: 9, file: rules, edits: [['if (!hasPlace(home)) return false', 'return true']] },
+  SERVERS4: { seed: 9, file: rules, edits: [['let lack = lackIn(home)', 'return undefined; let lack']] },
 }
 
 afterAll(removeBundles)

@@ -1,0 +1,109 @@
+/** The sentence that `serve` gives for each state of a declared server. */
+import { expect, it, onTestFinished } from 'vitest'
+import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
+import type { JoinOptions } from '../../../src/api/types.ts'
+import { reasonOf, shownServers } from '../../../tools/cli/readiness.ts'
+import { advanceUntil } from '../../support/virtual-time.ts'
+
+const serversOf = (peer: SimulatedPeer) => coreOf(peer)!.statusSnapshot().servers
+const reasonAt = (peer: SimulatedPeer) => reasonOf(serversOf(peer))
+
+function site() {
+  const cluster = simulate(1)
+  const told: string[] = []
+  const disagreements: unknown[] = []
+  onTestFinished(() => expect(disagreements).toEqual([]))
+  const peer = (name: string) =>
+    cluster.peer(name, {
+      onEvent: event => {
+        if (event.type === 'error') told.push(`${name}: ${event.error.message}`)
+        if (event.type === 'quorumMissing') told.push(`${name}: ${event.message}`)
+      },
+    })
+  const [a, b, c] = [peer('a'), peer('b'), peer('c')]
+  async function start(peers: SimulatedPeer[], options?: Partial<JoinOptions>): Promise<void> {
+    for (const one of peers) {
+      await one.close()
+      await one.open()
+      coreOf(one)!.subscribe(({ cluster: { health }, servers }) => {
+        if (servers?.declared && (health === 'ok') !== (servers.unready === undefined)) disagreements.push(servers)
+      }, false)
+      one.enter({ servers: 3, ...options }).catch(() => {})
+    }
+  }
+  const says = (one: SimulatedPeer, text: string) =>
+    advanceUntil(cluster, () => reasonAt(one)?.includes(text) === true, 40_000, 20)
+  const ready = (...peers: SimulatedPeer[]) =>
+    advanceUntil(cluster, () => peers.every(({ db }) => db.cluster.status().health === 'ok'), 30_000, 20)
+  async function three(): Promise<void> {
+    await start([a, b, c])
+    await ready(a, b, c)
+    await cluster.run(a.db.put('seat', 'ada'))
+    await cluster.advance(1000)
+  }
+  return { cluster, told, a, b, c, start, says, ready, three }
+}
+
+it('servers count each other until all have met', async () => {
+  const { a, b, c, start, says, ready } = site()
+  await start([a, b], { bootstrap: false })
+  await says(a, 'only 2 of 3 servers are connected')
+  await start([c], { bootstrap: false })
+  await says(a, 'leave out --no-bootstrap')
+  await start([c])
+  await ready(a, b, c)
+  expect(serversOf(a)).toEqual({ declared: 3, vacant: 0 })
+})
+
+it('a removed server says so, and the others show its vote as vacant', async () => {
+  const { cluster, a, c, says, three } = site()
+  await three()
+  await cluster.run(a.db.cluster.remove(c.db.cluster.status().self))
+  await says(c, 'was removed')
+  expect(shownServers(serversOf(a)!)).toMatch(/^3 declared, this one is ready; 1 vote is vacant/)
+})
+
+it('the last server advises a recovery only after a while, and then keeps its data', async () => {
+  const { cluster, told, a, b, c, start, says, three } = site()
+  await three()
+  for (const one of [b, c]) one.crash('kept')
+  await says(a, 'there is no majority')
+  expect(reasonAt(a)).not.toContain('recover')
+  c.wipe()
+  await start([c])
+  await says(c, 'no leader has admitted')
+  await c.close()
+  await says(a, 'run "harmonydb recover"')
+  await cluster.run(a.db.cluster.recover({ confirmDataLoss: true }))
+  await says(a, 'they must start empty')
+  await start([b])
+  await says(a, "from which this one was recovered. Keep this server's data")
+  await says(b, 'To follow it, start this server with an empty directory')
+  told.length = 0
+  await start([a])
+  await advanceUntil(cluster, () => told.some(text => text.startsWith('a: ')), 30_000, 20)
+  expect(told.find(text => text.startsWith('a: '))).toContain('from which this one was recovered')
+  expect(told.join()).not.toContain('discard')
+})
+
+it('servers that all have data are told that two must start empty', async () => {
+  const { cluster, told, a, b, c, says } = site()
+  const all = [a, b, c]
+  for (const one of all) await cluster.run((await one.open()).put('seat', one.name))
+  for (const one of all) one.enter({ servers: 3 }).catch(() => {})
+  for (const one of all) await says(one, 'two must start empty')
+  await cluster.advance(10_000)
+  expect(told.length).toBeGreaterThan(0)
+  for (const text of told) expect(text).toContain('two must start empty')
+})
+
+it('a wrong secret is no reason to recover', async () => {
+  const { cluster, told, a, b, c, start, three } = site()
+  await three()
+  await b.close()
+  await start([c], { secret: 'hs1_zyxwvutsrqponmlkjihgfedcba' })
+  await cluster.advance(60_000)
+  for (const one of [a, c]) expect(reasonAt(one)).toContain('Give all peers the same secret')
+  expect(told.filter(text => text.includes('voters cannot be reached'))).toHaveLength(2)
+  expect(told.join()).not.toContain('recover')
+})
