@@ -199,7 +199,10 @@ export class DeclaredServers {
       return { type: isInRoom || joinIn(state)?.servers?.mayFound !== false ? 'joining' : 'no-room' }
     }
     if (home.leader === undefined) {
-      const isLost = missing.length > 0 && 2 * (missing.length + voters.filter(isVacant).length) >= voters.length
+      const lacksMajority = (half: readonly PeerId[]): boolean =>
+        half.length > 0 && 2 * half.filter(id => missing.includes(id) || isVacant(id)).length >= half.length
+      // While the voters change, the former ones must agree, too.
+      const isLost = missing.length > 0 && [voters, configuration.outgoing].some(lacksMajority)
       return isLost ? { type: 'no-majority', missing, isLasting: this.parts.isLasting() } : { type: 'no-leader' }
     }
     // A leader that has fallen silent is known for a moment longer.

@@ -1,6 +1,6 @@
 /** The sentence that `serve` gives for each state of a declared server. */
 import { expect, it, onTestFinished } from 'vitest'
-import { coreOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
+import { coreOf, insideOf, type SimulatedPeer, simulate } from '../../../platform/simulation/cluster.ts'
 import type { JoinOptions } from '../../../src/api/types.ts'
 import { reasonOf, shownServers } from '../../../tools/cli/readiness.ts'
 import { advanceUntil } from '../../support/virtual-time.ts'
@@ -61,6 +61,22 @@ it('a removed server says so, and the others show its vote as vacant', async () 
   await cluster.run(a.db.cluster.remove(c.db.cluster.status().self))
   await says(c, 'was removed')
   expect(shownServers(serversOf(a)!)).toMatch(/^3 declared, this one is ready; 1 vote is vacant/)
+})
+
+it('a replacement that has half a vote names the voter that it still needs', async () => {
+  const { cluster, a, b, c, start, says, three } = site()
+  await three()
+  const [leader, follower] = a.db.cluster.status().role === 'leader' ? [a, b] : [b, a]
+  await cluster.run(leader.db.cluster.remove(c.db.cluster.status().self))
+  await says(c, 'was removed')
+  await c.close()
+  c.wipe()
+  await start([c])
+  const isChanging = () => insideOf(leader)!.progress().raft.configuration.outgoing.length > 0
+  await advanceUntil(cluster, isChanging, 30_000, 0.2)
+  const { self } = follower.db.cluster.status()
+  follower.crash('lost')
+  await says(leader, `there is no majority: this server cannot reach the voter ${self}`)
 })
 
 it('the last server advises a recovery only after a while, and then keeps its data', async () => {
