@@ -220,11 +220,14 @@ export class DeclaredServers {
     // Five servers that declare three get five votes, and the operator may know of only three.
     const reachesEnough = (voters: readonly PeerId[]): boolean =>
       2 * (voters.filter(isHere).length - (voters.length > this.count ? 1 : 0)) > voters.length
+    // The vote of any other peer is about to pass to a spare, or to become vacant (PILOT9).
+    const isLasting = (id: PeerId): boolean =>
+      isHere(id) && (id === links.self || home.everyone === true || links.adverts.get(id)?.server === true)
     const lackIn = (configuration: Configuration): Unready | undefined => {
       const { voters, outgoing } = configuration
       if (voters.length < this.count) return { type: 'few-votes', votes: voters.length }
       const hasPlace = (half: readonly PeerId[]): boolean =>
-        isSpare ? half.every(isHere) : half.length === 0 || half.includes(links.self)
+        isSpare ? half.every(isLasting) : half.length === 0 || half.includes(links.self)
       if (reachesEnough(voters) && hasPlace(voters) && hasPlace(outgoing)) return undefined
       const missing = [...missingVoters(links.self, links, configuration)].sort()
       if (missing.length === 0) return { type: 'no-vote' }

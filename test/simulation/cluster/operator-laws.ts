@@ -5,6 +5,7 @@
  * 1. Servers confirm writes under one cluster id only.
  * 2. Each confirmed write is then on most of their disks, and the tickets are linearizable.
  * 3. No group falls from the declared number of votes to fewer.
+ * 6. No server takes its disk for hung, however slow the operator has made it, unless it did hang.
  */
 import { insideOf, type SimulatedPeer } from '../../../platform/simulation/cluster.ts'
 import { isHarmonyError } from '../../../src/base/errors.ts'
@@ -25,6 +26,8 @@ export class Laws {
   private readonly servers: number
   /** Every life of a server. One that has ended still shows its last log. */
   private readonly lives = new Set<Peer>()
+  /** The lives in which a disk has hung. */
+  private readonly excused = new Set<Peer>()
   private readonly tickets = new Map<number, Set<number>>()
   /** For each group, an index from which on it has had all its votes. */
   private readonly completeFrom = new Map<string, number>()
@@ -37,10 +40,16 @@ export class Laws {
     if (!holds) this.broken.push(law)
   }
 
-  /** Law 3. Call it often for each server that runs. */
+  /** From law 6, until the server starts again. */
+  excuse(server: SimulatedPeer): void {
+    this.excused.add(insideOf(server)!)
+  }
+
+  /** Laws 3 and 6. Call it often for each server that runs. */
   watch(server: SimulatedPeer): void {
     const peer = insideOf(server)!
     this.lives.add(peer)
+    this.require(this.excused.has(peer) || !peer.servers.hasHungSync, `law 6: ${server.name} takes its disk for hung`)
     for (const [group, status] of groupsOf(peer)) {
       // A new replica starts without a configuration.
       if (status === undefined || status.changePending || status.configuration.voters.length === 0) continue

@@ -8,13 +8,13 @@ const rules = 'src/cluster/voters/declared-servers.ts'
 
 const mutations: Record<string, Mutation & { readonly seed: number }> = {
   SERVERS1: {
-    seed: 47,
+    seed: 220,
     file: 'src/cluster/life/machine.ts',
     edits: [['if (servers === undefined) return false', 'return false']],
   },
   SERVERS2: { seed: 1, file: rules, edits: [['return count > 0 &&', 'return false &&']] },
   SERVERS3: {
-    seed: 1,
+    seed: 9,
     file: 'src/cluster/peer.ts',
     edits: [
       ['votersMin: () => this.servers.count', 'votersMin: () => 0'],
@@ -22,6 +22,13 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
     ],
   },
   SERVERS4: { seed: 9, file: rules, edits: [['let lack = lackIn(home)', 'return undefined; let lack']] },
+  'SERVERS4 for a spare beside a voter that is no server': {
+    seed: 13,
+    file: rules,
+    edits: [['half.every(isLasting)', 'half.every(isHere)']],
+  },
+  SERVERS6: { seed: 20, file: rules, edits: [['>= hungMs', '>= Infinity']] },
+  'the patience of SERVERS6': { seed: 3, file: rules, edits: [['hungMs = 2_000', 'hungMs = 200']] },
 }
 
 afterAll(removeBundles)

@@ -1,7 +1,7 @@
 /**
  * A seeded operator of three or five servers with one configuration. It starts, stops and cuts them
- * off in any order, but discards a disk only while all the others are ready. Beside the laws of
- * `operator-laws.ts`, two hold on a sound network:
+ * off in any order, but discards a disk only while all the others are ready. Disks may become slow,
+ * or hang. Beside the laws of `operator-laws.ts`, two hold on a sound network:
  *
  * 4. After a stop while all the others were ready, every space commits within 10 s.
  * 5. With all running, all are ready within 30 s.
@@ -13,6 +13,7 @@ const steps = 12
 const lookEveryMs = 50
 const ticketEveryMs = 1000
 const spacesMax = 3
+const slowSyncMs = 400
 
 /** Returns the first broken law with the steps before it, or nothing. */
 export async function operate(seed: number): Promise<string[]> {
@@ -28,6 +29,7 @@ class Operator {
   private readonly random
   private readonly servers: SimulatedPeer[]
   private readonly running = new Set<SimulatedPeer>()
+  private readonly hung = new Set<SimulatedPeer>()
   private readonly visitors: SimulatedPeer[] = []
   private readonly discardedIds: string[] = []
   private spaces = 1
@@ -58,6 +60,8 @@ class Operator {
       () => this.replace(),
       () => this.partition(),
       () => this.cutSignaling(),
+      () => this.slowDisks(),
+      () => this.hangDisk(),
       () => this.createSpace(),
       () => this.addVisitor(),
       () => this.settle(),
@@ -121,12 +125,15 @@ class Operator {
   }
 
   private async stop(server: SimulatedPeer): Promise<void> {
-    if (!this.running.delete(server)) return
-    const isPermitted = this.maySpare(server)
-    const how = this.random.pick(['close', 'kept', 'lost'] as const)
+    if (!this.running.has(server)) return
+    const isPermitted = (this.hung.size === 0 || (await this.probeDisks())) && this.maySpare(server)
+    this.running.delete(server)
+    // A close would wait for the disk.
+    const how = this.hung.has(server) ? 'lost' : this.random.pick(['close', 'kept', 'lost'] as const)
     this.say(`stop ${server.name} (${how})`)
     if (how === 'close') await server.close()
     else server.crash(how)
+    this.mendDisk(server)
     if (isPermitted && this.network === 'sound' && this.random.chance(0.7)) await this.expectCommits('law 4')
   }
 
@@ -170,6 +177,37 @@ class Operator {
     for (const name of names) this.cluster.world.network.signaling.setReachable(name, false)
   }
 
+  /** They stay slow, also while the operator waits for all servers to be ready. */
+  private slowDisks(): void {
+    const chosen = this.servers.filter(() => this.random.chance(0.6))
+    this.say(`slow down the disks of ${chosen.map(({ name }) => name)}`)
+    for (const server of chosen) server.slowSyncMs = slowSyncMs
+  }
+
+  /** Until its server stops, or the operator heals all. Often another server is due to stop. */
+  private async hangDisk(): Promise<void> {
+    const { random, servers } = this
+    const server = random.pick(servers)
+    if (!this.running.has(server)) return
+    this.say(`hang the disk of ${server.name}`)
+    this.hung.add(server)
+    this.laws.excuse(server)
+    this.cluster.world.process(server.name).disk.hang(random.pick([/./, /log/]))
+    if (random.chance(0.6)) await this.stop(random.pick(servers))
+  }
+
+  private mendDisk(server: SimulatedPeer): void {
+    if (this.hung.delete(server)) this.cluster.world.process(server.name).disk.mend()
+  }
+
+  /** An idle server notices no disk fault, so the manual says to write, and wait three seconds. */
+  private async probeDisks(): Promise<boolean> {
+    const client = this.random.pick([...this.running])
+    const isConfirmed = await this.cluster.run(this.laws.takeTicket(client, 0, 3000))
+    await this.waitFor(() => false, 3000)
+    return isConfirmed
+  }
+
   private async createSpace(): Promise<void> {
     const creator = this.servers.find(this.isReady)
     if (creator === undefined || this.spaces === spacesMax) return
@@ -193,6 +231,7 @@ class Operator {
     const { cluster, servers } = this
     this.say('heal, and start all')
     cluster.heal()
+    for (const server of servers) this.mendDisk(server)
     for (const name of [...servers.map(({ name }) => name), 'v0', 'v1'])
       cluster.world.network.signaling.setReachable(name, true)
     await this.startAll()
