@@ -321,6 +321,7 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
       ...(startReaders === undefined ? {} : { readThreads: startReaders }),
       ...(writeHelpers === undefined ? {} : { writeHelpers }),
       checkServer,
+      loadTransport: () => transport.load(),
       rendezvous: join => {
         transport.configure(join)
         return rendezvousFor(join, given => transport.createRendezvous({ ...given, openOwnSocket }))
@@ -342,7 +343,7 @@ export async function openNodeCore(options: NodeOpenOptions, opened?: Directory)
         error => onEvent?.({ type: 'error', error }),
       )
   }
-  return hosted(core, keepAlive, () => transport.load())
+  return hosted(core, keepAlive)
 }
 
 const platformWith = (transport: Transport): Platform => ({
@@ -506,11 +507,8 @@ function createLateTransport(udp?: UdpOptions): LateTransport {
   }
 }
 
-/**
- * Wraps the core: a join first loads its native package, and pending calls keep the process running
- * (`keep-alive.ts`).
- */
-function hosted(core: NodeCore, keepAlive: KeepAlive, load: () => Promise<void>): NodeCore {
+/** Wraps the core, so that pending calls and a room keep the process running (`keep-alive.ts`). */
+function hosted(core: NodeCore, keepAlive: KeepAlive): NodeCore {
   let leaveRoom: (() => void) | undefined
   core.subscribe(({ cluster }) => {
     if (cluster.room !== undefined) leaveRoom ??= keepAlive.hold()
@@ -521,10 +519,9 @@ function hosted(core: NodeCore, keepAlive: KeepAlive, load: () => Promise<void>)
   }, true)
   const entering = <T>(enter: () => Promise<T>): Promise<T> =>
     keepAlive.during(async () => {
-      await load()
       const result = await enter()
       // The listener above learns of the join later, and this call's hold on the process ends now.
-      leaveRoom ??= keepAlive.hold()
+      if (core.statusSnapshot().cluster.room !== undefined) leaveRoom ??= keepAlive.hold()
       return result
     })
   return {
@@ -534,11 +531,7 @@ function hosted(core: NodeCore, keepAlive: KeepAlive, load: () => Promise<void>)
     space: name => hostedSpace(core.space(name), keepAlive),
     expectJoin: options => core.expectJoin(options),
     noteJoin: options => keepAlive.during(() => core.noteJoin(options)),
-    join(options) {
-      // INVITE7 holds while the transport loads, too.
-      const endExpecting = core.expectJoin(options)
-      return entering(() => core.join(options)).finally(endExpecting)
-    },
+    join: options => entering(() => core.join(options)),
     move: options => entering(() => core.move(options)),
     share: options => entering(() => core.share(options)),
     subscribe: (listener, isPatient) => core.subscribe(listener, isPatient),

@@ -41,7 +41,7 @@ import { outsideCore } from './callbacks.ts'
 import { guestsOf } from './connected-guests.ts'
 import { inviteGuest, revokeGuest } from './guest-access.ts'
 import { Handle } from './handle.ts'
-import { Joins } from './joins.ts'
+import type { Joins } from './joins.ts'
 import type { LayersAbove } from './layers-above.ts'
 import { untilOnScreen } from './live-query-registry.ts'
 import type { Merges } from './merge/merges.ts'
@@ -54,12 +54,18 @@ export class ClusterFacade extends Handle implements Cluster {
   private readonly merges: Merges | undefined
   private readonly addressOf: LayersAbove['addressOf']
 
-  constructor(core: Backend, assertOpen: () => void, merges: Merges | undefined, addressOf?: LayersAbove['addressOf']) {
+  constructor(
+    core: Backend,
+    joins: Joins,
+    assertOpen: () => void,
+    merges: Merges | undefined,
+    addressOf?: LayersAbove['addressOf'],
+  ) {
     super()
     this.addressOf = addressOf
     this.core = core
     this.merges = merges
-    this.joins = new Joins(core)
+    this.joins = joins
     this.assertOpen = assertOpen
   }
 
@@ -71,14 +77,18 @@ export class ClusterFacade extends Handle implements Cluster {
     this.assertOpen()
     const core = asPeer<Data & Joining & Witnessing>(this.core, 'share the database')
     const isNew = core.statusSnapshot().cluster.room === undefined
-    const link = await core.share(coreShare(options, this.addressOf))
+    const { joins } = this
+    const { leaves } = joins
+    const request = coreShare(options, this.addressOf)
+    const link = await joins.order.run(() => core.share(request))
     // The data of a device that has left amid a switch come back into its store now.
     if (isNew && core.statusSnapshot().cluster.merge !== undefined) await this.merges?.finished()
-    if (options?.witness !== true) return link
+    if (options?.witness !== true || joins.leaves !== leaves) return link
     await core.setWitness(true, false, options.compress ?? isNew).catch(async error => {
       // The caller gets no link, so the room must not stay.
       const isRefused = isHarmonyError(error, 'VALIDATION') || isHarmonyError(error, 'VERSION_MISMATCH')
-      if (isRefused && isNew && core.statusSnapshot().members.length === 1) await core.leave()
+      const isOwn = isNew && joins.leaves === leaves && core.statusSnapshot().members.length === 1
+      if (isRefused && isOwn) await joins.leave()
       throw error
     })
     return link
@@ -87,7 +97,9 @@ export class ClusterFacade extends Handle implements Cluster {
   /** @throws As `share`. Without `force` also NO_QUORUM, ROOM_CONFLICT and VERSION_MISMATCH. */
   async move(options?: MoveOptions): Promise<string> {
     this.assertOpen()
-    return asPeer<Joining>(this.core, 'move the room').move(coreMove(options, this.addressOf))
+    const core = asPeer<Joining>(this.core, 'move the room')
+    const request = coreMove(options, this.addressOf)
+    return this.joins.order.run(() => core.move(request))
   }
 
   /** @throws VALIDATION, FORBIDDEN, QUOTA, VERSION_MISMATCH, TIMEOUT, NO_QUORUM, CLOSED. */
@@ -135,7 +147,7 @@ export class ClusterFacade extends Handle implements Cluster {
    */
   async leave(): Promise<void> {
     this.assertOpen()
-    await asPeer<Joining>(this.core, 'leave a room').leave()
+    await this.joins.leave()
   }
 
   /**
@@ -152,7 +164,8 @@ export class ClusterFacade extends Handle implements Cluster {
     this.assertOpen()
     if (!isId128(id))
       throw invalid(`a peer's id has 32 hexadecimal digits (see cluster.status().self), not ${shown(id)}`)
-    await asPeer<Joining>(this.core, 'connect to peers').adopt(id, connection)
+    const core = asPeer<Joining>(this.core, 'connect to peers')
+    await this.joins.order.run(() => core.adopt(id, connection))
   }
 
   /** The health of the cluster and this peer's role, as far as this peer knows. @throws CLOSED. */

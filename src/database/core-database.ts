@@ -31,6 +31,7 @@ import { untilDelayedWritesEnd } from './blob-writes.ts'
 import { ClusterFacade } from './cluster.ts'
 import { noteCallback, noteSurplus, optionsIn, watchArguments } from './ignored-arguments.ts'
 import { type Inside, insideKey } from './inside.ts'
+import { Joins } from './joins.ts'
 import { CoreKeySpace } from './key-space.ts'
 import type { LayersAbove } from './layers-above.ts'
 import { tracing } from './live-result.ts'
@@ -95,6 +96,7 @@ export function deletionWarning(db: object): ReturnType<typeof quorumLoss> {
 
 export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
   readonly timers: Timers
+  private readonly joins: Joins
   private readonly facade: ClusterFacade
   readonly merges: Merges | undefined
   private readonly numbers: TransactionNumbers
@@ -126,7 +128,8 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
     core.calls?.declare(layers.collections?.fields)
     this.merges =
       core.isPeer || core.merging !== undefined ? new Merges(this, core, layers, () => this.ownDrafts) : undefined
-    this.facade = new ClusterFacade(core, () => this.assertOpen(), this.merges, layers.addressOf)
+    this.joins = new Joins(core)
+    this.facade = new ClusterFacade(core, this.joins, () => this.assertOpen(), this.merges, layers.addressOf)
   }
 
   /** The room, its members and their state. */
@@ -294,8 +297,9 @@ export class CoreDatabase extends CoreKeySpace<Backend> implements Database {
         (isKept ? untilDelayedWritesEnd(core) : undefined)?.then(() => core.close()) ?? core.close()
       // A peer that cannot leave closes all the same.
       const closeCore = (): Promise<void> =>
-        leave && isPeer<Joining>(core) ? core.leave().then(close, close) : close()
+        leave && isPeer<Joining>(core) ? this.joins.leave().then(close, close) : close()
       const before = [
+        this.joins.untilLeft(),
         this.ownPresence?.close(),
         this.runner?.stop(),
         ownDrafts?.close(isKept ? this.whileClosing() : undefined),

@@ -44,6 +44,8 @@ export interface LocalCoreOptions {
   readonly events?: readonly DatabaseEvent[]
   /** Creates the signaling for a join. @throws HarmonyError VALIDATION */
   readonly rendezvous: (join: CoreJoin) => readonly Rendezvous[]
+  /** Awaited before each `join`, `share` and `move`. */
+  readonly loadTransport?: () => Promise<void>
   /** Prints a warning for the developer. */
   readonly warn?: (message: string) => void
   /** For `diagnose`. */

@@ -11,59 +11,26 @@ import { readDefaults } from '../core-ports/options.ts'
 import { onlyOf } from '../core-ports/own-row.ts'
 import type { Data } from '../core-ports/ports.ts'
 
-/**
- * Undefined: the store cannot be read. An error: the storage has failed, and may have a replica.
- */
-type Found = PackedEntries | HarmonyError | undefined
-
 export const hasReplica = async (core: Pick<Data, 'getMany'>): Promise<boolean> =>
   onlyOf(await core.getMany([replicaRow], { ...readDefaults, consistency: 'local' })) !== undefined
 
-export class ReplicaGuard {
-  private readonly core: Pick<Data, 'peek' | 'getMany'>
-  private readonly mayHaveReplica: () => boolean
-  /** Present while the row is read from the disk. */
-  private reading: Promise<Found> | undefined
-
-  constructor(core: Pick<Data, 'peek' | 'getMany'>, mayHaveReplica: () => boolean) {
-    this.core = core
-    this.mayHaveReplica = mayHaveReplica
+/**
+ * For a join. A damaged store is let through, because a room may repair it.
+ * @returns Undefined if the store is known at once to have no replica.
+ */
+export function refuseReplica(core: Pick<Data, 'peek' | 'getMany'>): Promise<void> | undefined {
+  let row: PackedEntries | undefined
+  try {
+    row = core.peek(replicaRow)
+  } catch {
+    return undefined
   }
-
-  /** For a join. A damaged store is let through, because a room may repair it. */
-  unlessReplica<T>(enter: () => Promise<T>): Promise<T> {
-    const decide = (row: Found): Promise<T> => {
-      if (isHarmonyError(row)) return Promise.reject(row)
-      return row === undefined || onlyOf(row) === undefined ? enter() : Promise.reject(noPeer())
-    }
-    if (this.reading !== undefined) return this.reading.then(decide)
-    if (!this.mayHaveReplica()) return enter()
-    let row: PackedEntries | undefined
-    try {
-      row = this.core.peek(replicaRow)
-    } catch {
-      return enter()
-    }
-    if (row !== undefined) return decide(row)
-    this.reading = this.read()
-    void this.reading.then(() => {
-      this.reading = undefined
-    })
-    return this.reading.then(decide)
-  }
-
-  /** For a call that must not overtake a join. */
-  inOrder<T>(call: () => Promise<T>): Promise<T> {
-    return this.reading === undefined ? call() : this.reading.then(call)
-  }
-
-  private async read(): Promise<Found> {
-    try {
-      return await this.core.getMany([replicaRow], { ...readDefaults, consistency: 'local' })
-    } catch (error) {
-      return isHarmonyError(error, 'STORAGE_LOST') ? error : undefined
-    }
-  }
+  if (row !== undefined) return onlyOf(row) === undefined ? undefined : Promise.reject(noPeer())
+  return hasReplica(core).then(
+    isFound => (isFound ? Promise.reject(noPeer()) : undefined),
+    // The storage has failed, and may have a replica.
+    error => (isHarmonyError(error, 'STORAGE_LOST') ? Promise.reject(error) : undefined),
+  )
 }
 
 const noPeer = (): HarmonyError =>

@@ -12,6 +12,7 @@
 import type { DatabaseEvent } from '../api/types.ts'
 import { assert } from '../base/assert.ts'
 import { type ErrorCode, errorFromRecord, HarmonyError } from '../base/errors.ts'
+import { CallOrder } from '../core-ports/call-order.ts'
 import { ClosableClock } from '../core-ports/closable-clock.ts'
 import type { PackedEntries } from '../core-ports/entries.ts'
 import {
@@ -111,6 +112,7 @@ export async function connectCore(port: RpcPort, options: ConnectOptions): Promi
   })
   options.watch?.((reason, code) => connection.end(reason, code))
   const about = await connection.open(options)
+  const order = new CallOrder()
   let signalings = 0
   let closing: Promise<void> | undefined
   const peeker = (): Peek | undefined => {
@@ -122,22 +124,28 @@ export async function connectCore(port: RpcPort, options: ConnectOptions): Promi
       clock,
       feed,
       peeker,
-      call: (space, method, args) => connection.send(space, method, args),
+      call: (space, method, args) =>
+        method === 'share' || method === 'move' || method === 'leave'
+          ? order.run(async () => connection.send(space, method, args))
+          : connection.send(space, method, args),
       watch: async (space, request) => connection.cursorOf(space, await connection.ask(space, 'watch', request)),
     }),
     async join({ ownSignaling, ...rest }) {
       let own: number | undefined
-      if (ownSignaling !== undefined) {
+      const offer = async (signaling: NonNullable<typeof ownSignaling>): Promise<void> => {
         own = ++signalings
         const { offerSignaling } = await loadPart(() => import('./signaling.ts'), 'offerSignaling')
-        endSignalings.push(offerSignaling(port, own, ownSignaling))
+        endSignalings.push(offerSignaling(port, own, signaling))
       }
-      await connection.send(undefined, 'join', [rest, own])
+      await order.run(
+        async () => connection.send(undefined, 'join', [rest, own]),
+        () => ownSignaling && offer(ownSignaling),
+      )
     },
     async adopt(remote, given) {
       if (lend === undefined)
         throw new HarmonyError('VALIDATION', 'this host cannot adopt connections of the application')
-      await connection.ask(undefined, 'adopt', remote, await lend(given))
+      await order.run(() => connection.ask(undefined, 'adopt', remote, lend(given)))
     },
     close() {
       closing ??= connection.close().finally(() => clock.close())

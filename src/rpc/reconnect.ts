@@ -22,6 +22,7 @@ import { databaseClosed, HarmonyError, isHarmonyError } from '../base/errors.ts'
 import { keyText } from '../base/key-map.ts'
 import { SerialWindow } from '../base/serial-window.ts'
 import { AwakeClock } from '../cluster/awake-clock.ts'
+import { leftWhileJoining } from '../cluster/life/messages.ts'
 import { ClosableClock } from '../core-ports/closable-clock.ts'
 import type { Result } from '../core-ports/methods.ts'
 import { type Args, type MethodName, methods } from '../core-ports/methods.ts'
@@ -98,6 +99,7 @@ export class ReconnectingClient {
   private readonly watches = new Set<WatchPosition>()
   private lastOrder = 0
   private lastAnswered = 0
+  private lastLeave: TabCall | undefined
   private cancelSweep: Cancel | undefined
 
   constructor(platformClock: Data['clock']) {
@@ -243,6 +245,7 @@ export class ReconnectingClient {
   private call(space: SpaceName, method: MethodName, args: readonly unknown[]): unknown {
     if (methods[method].isOneWay) return this.tell(space, method, args)
     const call = new TabCall(space, method, args, ++this.lastOrder, this.now)
+    if (method === 'leave' && args[0] === undefined) this.lastLeave = call
     if (method === 'presence') return this.carry(call, true, connection => call.send(connection))
     return new Promise((resolve, reject) => {
       if (this.state.type === 'closed') throw this.state.error
@@ -288,6 +291,7 @@ export class ReconnectingClient {
     for (let mustPause = false; ; ) {
       let used: Connection | undefined
       const start: Sending<T> = connection => {
+        if (this.isOvertaken(call)) return Promise.reject(leftWhileJoining())
         used = connection
         return attempt(connection)
       }
@@ -308,6 +312,13 @@ export class ReconnectingClient {
         call.refusal = error
       }
     }
+  }
+
+  /** ENTER1. A leave that waits here too will be sent after the call. */
+  private isOvertaken({ method, order }: TabCall): boolean {
+    const leave = this.lastLeave
+    if (leave === undefined || (method !== 'join' && method !== 'share')) return false
+    return order < leave.order && (leave.isUnderWay || leave.isOver)
   }
 
   /** Whether the error stems from the start of a new holder. */

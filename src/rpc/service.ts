@@ -253,7 +253,11 @@ class Pusher {
   private isScheduled = false
   /** A change of these must not be overtaken by the answer of a call. */
   private sent:
-    | (Pick<StatusSnapshot, 'timeline'> & { holding: Holding | undefined; room: KnownRoom | undefined })
+    | (Pick<StatusSnapshot, 'timeline'> & {
+        holding: Holding | undefined
+        room: KnownRoom | undefined
+        name: string | undefined
+      })
     | undefined
 
   constructor(opened: OpenedCore, port: RpcPort) {
@@ -304,8 +308,10 @@ class Pusher {
     const mirror = latest ?? this.opened.core.statusSnapshot()
     const { timeline = mirror.cluster.clusterId, holding } = mirror
     const room = this.opened.room?.known
-    if (this.isUnderWay && timeline === sent?.timeline && room === sent.room && holding === sent.holding) return
-    this.sent = { timeline, holding, room }
+    const name = mirror.cluster.room
+    const isSame = timeline === sent?.timeline && room === sent.room && holding === sent.holding && name === sent.name
+    if (this.isUnderWay && isSame) return
+    this.sent = { timeline, holding, room, name }
     this.latest = undefined
     this.events = []
     this.isUnderWay = true

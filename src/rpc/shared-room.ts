@@ -62,7 +62,7 @@ export class SharedRoom {
     if (!isSame(desired.join.secret, join.secret)) throw refusal('is in this room with another secret')
     await desired.joined
     // This join may end a conflict in the room. Without a conflict, the core refuses a second join.
-    if (desired.join !== join && join.onConflict !== 'fail') {
+    if (this.desired === desired && desired.join !== join && join.onConflict !== 'fail') {
       await this.core.join(join).catch(error => {
         // A tab has to open on a full disk, and `open` does not promise that a conflict has ended.
         if (join.background === true && isHarmonyError(error, 'QUOTA')) return
@@ -83,7 +83,8 @@ export class SharedRoom {
     try {
       await joined
     } catch (error) {
-      if (isHarmonyError(error, 'VALIDATION') || isHarmonyError(error, 'QUOTA')) return false
+      const isRefused = isHarmonyError(error, 'VALIDATION') || isHarmonyError(error, 'QUOTA')
+      if (isRefused && leaves === this.leaves) return false
       throw error
     }
     if (leaves !== this.leaves) return true

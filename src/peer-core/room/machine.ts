@@ -370,7 +370,9 @@ const failingAlong: Partial<Record<Change['kind'], readonly Call['type'][]>> = {
 
 function end(machine: Machine, { kind, callers, error }: Change): void {
   machine.change = undefined
-  const failed = error === undefined ? [] : machine.queue.filter(({ type }) => failingAlong[kind]?.includes(type))
+  // ENTER1. A call after a leave has not waited for this room.
+  const leaveId = machine.queue.find(({ type }) => type === 'leave')?.id ?? Number.POSITIVE_INFINITY
+  const failed = machine.queue.filter(({ type, id }) => error && id < leaveId && failingAlong[kind]?.includes(type))
   machine.queue = machine.queue.filter(call => !failed.includes(call))
   for (const call of [...callers, ...failed]) {
     const hasLink = call.type === 'share' || call.type === 'move'
@@ -518,9 +520,17 @@ function takeUp(machine: Machine, call: Call): void {
       if (change === undefined || !isMoving(change)) return move(machine, call)
       machine.change = { ...change, callers: [...change.callers, call] }
       return
-    case 'leave':
+    case 'leave': {
+      // ENTER1. The calls that still wait end with the change, and later ones outlast it.
+      const isOvertaken = ({ type, id }: Call): boolean => id < call.id && (type === 'share' || type === 'move')
+      const { queue } = machine
+      machine.queue = []
       machine.servers = undefined
-      return leaveRoom(machine, call)
+      leaveRoom(machine, call)
+      for (const other of queue.filter(isOvertaken)) answer(machine, other, aborted(change!))
+      machine.queue = queue.filter(other => !isOvertaken(other))
+      return
+    }
     case 'cancel':
       return cancel(machine, call)
     default:

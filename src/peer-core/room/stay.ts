@@ -11,12 +11,11 @@
  * INVITE7  A device with nothing yet (`holding.ts`) commits and confirms nothing alone, from the
  *       call of `join` on. Only a join with `merge` lets it: its writes then come along.
  */
-import * as advice from '../../base/advice.ts'
 import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import type { Life } from '../../cluster/life/driver.ts'
 import { decodeHome, type KnownHome, roomHash } from '../../cluster/life/home.ts'
 import type { Decision } from '../../cluster/life/machine.ts'
-import { notAdmitted } from '../../cluster/life/messages.ts'
+import { leftWhileJoining, notAdmitted } from '../../cluster/life/messages.ts'
 import { admissionMsMax, linkingMsMax, waitMs } from '../../cluster/life/timing.ts'
 import { membershipOf } from '../../cluster/peer-types.ts'
 import { lostVoteError } from '../../cluster/refusals.ts'
@@ -104,7 +103,9 @@ export class Stays {
     // A tab that only opens must not cancel the decision of another one.
     if (join.onConflict === 'fail' && stay !== undefined) return
     // The life machine takes one join at a time, and that of a remembered link waits for the log.
+    const { round } = this
     if (stay?.join.background === true && stay.join.onConflict === 'fail') await stay.joined
+    if (this.round !== round) throw leftWhileJoining()
     await this.enter(join)
   }
 
@@ -216,8 +217,7 @@ export class Stays {
       const look = (): void => {
         const { desired, phase } = life.current
         if (phase.type === 'member' || isInVain()) end()
-        else if (desired.type !== 'room')
-          end(new HarmonyError('ABORTED', `this peer left the room while it was joining; ${advice.joinToReturn}`))
+        else if (desired.type !== 'room') end(leftWhileJoining())
       }
       let cancel: Cancel
       // A download on a slow line may take much longer.

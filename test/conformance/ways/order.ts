@@ -1,5 +1,6 @@
-/** The order of writes that nobody awaits, alike over every way in. */
+/** The order of calls that nobody awaits, alike over every way in. */
 import { expect } from 'vitest'
+import { secret } from '../../support/room-secret.ts'
 import type { Way } from './ways.ts'
 
 const [note, count] = [
@@ -27,4 +28,35 @@ export async function burstInOrder({ db, elsewhere }: Way): Promise<void> {
   expect(versions.length).toBeGreaterThanOrEqual(writes.length - 1)
   expect(versions).toEqual([...versions].sort())
   expect(await elsewhere.getMany([note, count])).toEqual(['last', 2])
+}
+
+const endOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'ok',
+    error => error.code,
+  )
+
+/** Without an address, these need no server. */
+export async function sharesInOrder({ db: { cluster } }: Way): Promise<void> {
+  const share = () => cluster.share({ via: [] })
+  const [first] = await Promise.all([share(), cluster.leave()])
+  expect(cluster.status().room).toBeUndefined()
+  const [second, , third] = await Promise.all([share(), cluster.leave(), share()])
+  expect(new Set([first, second, third]).size).toBe(3)
+  expect(await share()).toBe(third)
+}
+
+export async function joinsInOrder({ db: { cluster } }: Way): Promise<void> {
+  await cluster.leave()
+  const nowhere = { room: 'nobody', secret, signaling: [] as string[], bootstrap: false, onConflict: 'merge' } as const
+  expect(await Promise.all([cluster.join(nowhere), cluster.leave()].map(endOf))).toEqual(['ABORTED', 'ok'])
+  expect(cluster.status().room).toBeUndefined()
+}
+
+/** The join is cancelled while the transport loads. */
+export async function cancelledBeforeItsTurn({ db }: Way): Promise<void> {
+  const stop = new AbortController()
+  const joining = db.cluster.join({ room: 'nobody', secret, signaling: [], bootstrap: false, signal: stop.signal })
+  stop.abort()
+  expect([await endOf(joining), await endOf(db.put(note, 1))]).toEqual(['ABORTED', 'ok'])
 }

@@ -25,7 +25,7 @@ import { blobsInDocuments, blobsInDrafts, blobsInKeys } from './blobs.ts'
 import { throughDevtools } from './devtools.ts'
 import { manyRules } from './many.ts'
 import { operatorRules } from './operators.ts'
-import { burstInOrder } from './order.ts'
+import { burstInOrder, cancelledBeforeItsTurn, joinsInOrder, sharesInOrder } from './order.ts'
 import { presenceRules } from './presence.ts'
 import { queryRules } from './queries.ts'
 import { randomCalls } from './random-calls.ts'
@@ -315,6 +315,13 @@ const rules: readonly WayRule[] = [
   },
   ...additionRules,
   { title: 'WRITE6 writes of keys that nobody awaits take effect in the order of their calls', run: burstInOrder },
+  { title: 'ENTER1 shares and leaves take effect in the order of their calls', needs: 'sharing', run: sharesInOrder },
+  { title: 'ENTER1 a leave ends a join that nobody has awaited', needs: 'joining by link', run: joinsInOrder },
+  {
+    title: 'ENTER1 a join that is cancelled before its turn fails no write',
+    only: 'Node',
+    run: cancelledBeforeItsTurn,
+  },
   ...presenceRules,
   { title: 'WAY1 Blobs are values, and writes keep their order', run: blobsInKeys },
   { title: 'WAY6 a Blob stays the same object while its document changes', run: blobsInDocuments },

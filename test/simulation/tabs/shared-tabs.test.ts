@@ -319,7 +319,7 @@ describe('RPC12 time limits', () => {
     for (const part of [0, 1, 2])
       await run(db.batch(Array.from({ length: 1000 }, (_, at) => ({ type: 'put', key: [part, at], value }))))
     const chunks: Uint8Array[] = []
-    await run(async () => {
+    await cluster.run(async () => {
       const reader = holder.export().getReader()
       for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value)
     })

@@ -453,6 +453,16 @@ describe('an own signaling', () => {
     expect(log).toEqual(['opened a', 'opened b', 'closed a', 'closed b'])
   })
 
+  test('is not overtaken by a leave while its module loads (ENTER1)', async () => {
+    const core = new MemoryCore()
+    const joinsAtLeave: number[] = []
+    core.leave = async () => void joinsAtLeave.push(core.joins.length)
+    const { cluster } = createDatabase((await connected(core)).remote)
+    const signaling: Signaling = { connect: async () => ({ send() {}, close() {} }) }
+    await Promise.all([cluster.join({ room: 'r', secret: 'long enough', signaling }), cluster.leave()])
+    expect(joinsAtLeave).toEqual([1])
+  })
+
   test('that fails to connect fails in the core', async () => {
     const core = new MemoryCore()
     const { remote } = await connected(core)
