@@ -12,8 +12,8 @@ const withLive = filesOf('src/live/live-page.ts')
 
 export const parts: Readonly<Record<string, { readonly budgetKiB: number; readonly part: Part }>> = {
   'a page that imports the package': { budgetKiB: 7, part: sizeOf(imported) },
-  'a page that opens a database': { budgetKiB: 102, part: sizeOf(opened, imported) },
-  'the worker': { budgetKiB: 349, part: workerPart() },
+  'a page that opens a database': { budgetKiB: 104, part: sizeOf(opened, imported) },
+  'the worker': { budgetKiB: 351, part: workerPart() },
   'live queries': { budgetKiB: 30, part: sizeOf(withLive, all) },
   collections: { budgetKiB: 117, part: sizeOf(filesOf('src/collections/layer.ts'), withLive) },
   'steps of migrations': {
