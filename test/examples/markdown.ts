@@ -45,7 +45,7 @@ const kinds = new Set([
   ...['ts tutorial', 'tsx tutorial', 'js tutorial', 'jsonc tutorial', 'html tutorial', 'sh tutorial'],
 ])
 /** Blocks that show text, and are not run. */
-const texts = new Set(['', 'http', 'text', 'json', 'nginx'])
+const texts = new Set(['', 'http', 'text', 'json', 'nginx', 'yaml'])
 
 /** @throws Where a block names no way to run it: it would be left out silently. */
 export function examplesIn(page: string, markdown: string): Example[] {
