@@ -187,7 +187,8 @@ export class Links {
       onMessage: (from, _lane, bytes) => this.receive(from, bytes),
       onDrain: peer => this.bulk.drained(peer),
       onRefused: (peer, error, isStranger) => {
-        if (!isStranger) troubles.onRefused(peer, error)
+        // A member that returns with another secret looks like a stranger.
+        if (!isStranger || this.latest.has(peer as PeerId)) troubles.onRefused(peer, error)
         onEvent({ type: 'link', peer, up: false, message: error.message })
         if (error instanceof OutdatedError && !isStranger) this.reportOutdated(peer, error.side, error.message)
         this.host.onRefused(error, isStranger)
@@ -332,6 +333,10 @@ export class Links {
   linking(): 'none' | 'silent' | 'answered' {
     if (this.mesh === undefined || this.mesh.unresolved() === 0) return 'none'
     return this.mesh.isAnswered() ? 'answered' : 'silent'
+  }
+  /** The failed handshake with a peer that still announces itself. */
+  refusalOf(peer: PeerId): HarmonyError | undefined {
+    return this.mesh?.isPresent?.(peer) === true ? this.troubles.refusals.get(peer) : undefined
   }
   heard(): readonly HeardPeer[] {
     return this.mesh?.heard() ?? []

@@ -13,7 +13,8 @@ import { isVacant } from './voters/voting.ts'
 
 interface Seen {
   readonly id: PeerId
-  readonly links: Pick<Links, 'open' | 'adverts' | 'about'> & Partial<Pick<Links, 'troubles' | 'qualityOf'>>
+  readonly links: Pick<Links, 'open' | 'adverts' | 'about'> &
+    Partial<Pick<Links, 'troubles' | 'qualityOf' | 'refusalOf'>>
   readonly configuration: Configuration
   readonly maybeCommitted: boolean
   /** `quorumMissing` was reported. A recovery can lose data, so only then is it advised. */
@@ -53,10 +54,10 @@ export const downloadingError = (maybeCommitted: boolean): HarmonyError =>
  * Says with which of these peers the last handshake has failed, and what helps. That peer runs, so
  * a recovery would split the room.
  */
-export function refusalAmong(ids: readonly PeerId[], troubles: Troubles | undefined): string | undefined {
-  const id = ids.find(one => troubles?.refusals.has(one))
+export function refusalAmong(ids: readonly PeerId[], links: Partial<Pick<Links, 'refusalOf'>>): string | undefined {
+  const id = ids.find(one => links.refusalOf?.(one))
   if (id === undefined) return undefined
-  const { code, message } = troubles!.refusals.get(id)!
+  const { code, message } = links.refusalOf!(id)!
   const remedy = code === 'UNAUTHORIZED' ? 'Give all peers the same secret' : 'Update the older one'
   return `the last handshake with ${id} has failed (${message}). ${remedy}`
 }
@@ -85,7 +86,7 @@ export function noQuorumError(seen: Seen, lost?: LostVote): HarmonyError {
     if (!links.open) return advice.joinToReach
     if (isOffline) return 'This peer looks for the others once the network is back'
     if (voters.length === 0) return 'To admit it, most voters of the room must be online'
-    const refusal = refusalAmong(missing, troubles)
+    const refusal = refusalAmong(missing, links)
     if (refusal !== undefined) return `T${refusal.slice(1)}`
     if (servers.some(id => troubles?.farewells.has(id))) return `Start the server again. ${next}`
     // Silence does not tell at which end the fault is.

@@ -239,6 +239,10 @@ class RunningMesh implements Mesh, LinkHost {
       }))
   }
 
+  isPresent(peer: PeerId): boolean {
+    return this.remotes.get(peer)?.isPresent === true
+  }
+
   neighboursOf(peer: PeerId): ReadonlySet<PeerId> {
     return this.remotes.get(peer)?.via ?? new Set()
   }

@@ -232,6 +232,8 @@ export interface Mesh {
   qualityOf(peer: PeerId): LinkQuality | undefined
   /** The bits of `linkFeatures` that both ends have; 0 without a link. */
   featuresOf(peer: PeerId): number
+  /** The peer announces itself where members meet, whether it can be linked or not. */
+  isPresent?(peer: PeerId): boolean
   /** At first `busy`. Links that are overdue at the new pace are pinged at once. */
   setPace(pace: Pace): void
   /**

@@ -21,7 +21,7 @@ export function reasonOf(servers: Servers | undefined): string | undefined {
     case 'disk-full':
       return 'the disk of this server is full. Free some space, and it goes on by itself'
     case 'disk-hung':
-      return 'the disk of this server has not finished a sync for two seconds. Check the disk or replace this server, and stop no other meanwhile'
+      return 'the disk of this server has not finished a sync for seconds. Check the disk or replace this server, and stop no other meanwhile'
     case 'few-servers': {
       const empty = unready.hasOwnData ? ". For the room to begin with this server's data, they must start empty" : ''
       return `only ${unready.linked} of ${declared} servers are connected. Start the others with the same --room, secret and --signaling${empty}`

@@ -13,8 +13,8 @@
  *       while it reaches all voters. Only then is it shown as `ok`, and its join complete.
  * SERVERS5  The number outlasts a join that fails, so a server commits nothing alone between two
  *       attempts. `leave` and a join without the option end that (`peer-core/room/machine.ts`).
- * SERVERS6  A server is not ready while one of its syncs has run for `hungMs`: it still answers,
- *       but confirms no entry, so the others must not be stopped.
+ * SERVERS6  A server is not ready while a sync of its log has run for `hungMs`: it still answers,
+ *       but confirms no entry, so the others must not be stopped. Other files have more time.
  */
 import * as advice from '../../base/advice.ts'
 import { HarmonyError } from '../../base/errors.ts'
@@ -47,6 +47,8 @@ interface Parts {
 
 /** Far above a slow cloud volume. Time in which the process did not run is left out. */
 const hungMs = 2_000
+/** All servers sync a checkpoint together, and confirm entries meanwhile. */
+const hungPagesMs = 8_000
 
 const configurationOf = (group: Group): Configuration => group.replica?.status().configuration ?? noMembers
 
@@ -124,7 +126,9 @@ export class DeclaredServers {
   /** SERVERS6 */
   get hasHungSync(): boolean {
     const { syncs, clientClock } = this.host
-    return syncs !== undefined && syncs.longestMs(clientClock.now()) >= hungMs
+    if (syncs === undefined) return false
+    const { log, pages } = syncs.longestMs(clientClock.now())
+    return log >= hungMs || pages >= hungPagesMs
   }
 
   /** SERVERS4, SERVERS6 */
@@ -185,7 +189,7 @@ export class DeclaredServers {
     const home = this.parts.home()
     const configuration = configurationOf(home)
     const missing = [...missingVoters(links.self, links, configuration)].sort()
-    const refusal = isLed ? undefined : refusalAmong(missing, links.troubles)
+    const refusal = isLed ? undefined : refusalAmong(missing, links)
     const message = this.parts.inactive()?.message ?? this.conflict ?? refusal
     if (message !== undefined) return { type: 'told', message }
     const { voters } = configuration

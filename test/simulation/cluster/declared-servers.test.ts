@@ -386,7 +386,8 @@ describe('SERVERS6', () => {
     cluster.world.process(stuck.name).disk.hang(new RegExp(file))
     await cluster.run(others[0]!.db.put('seat', 'bob'))
     const compacted = file === 'pages' ? stuck.db.compact() : Promise.resolve()
-    await cluster.advance(1800)
+    // All servers make their checkpoints together, and confirm entries meanwhile.
+    await cluster.advance(file === 'pages' ? 7800 : 1800)
     expect(own).toEqual(['ok'])
     await cluster.advance(600)
     expect(own).toEqual(['ok', 'electing'])

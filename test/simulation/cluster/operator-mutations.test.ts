@@ -27,7 +27,7 @@ const mutations: Record<string, Mutation & { readonly seed: number }> = {
     file: rules,
     edits: [['half.every(isLasting)', 'half.every(isHere)']],
   },
-  SERVERS6: { seed: 20, file: rules, edits: [['>= hungMs', '>= Infinity']] },
+  SERVERS6: { seed: 20, file: rules, edits: [['log >= hungMs || pages >= hungPagesMs', 'false']] },
   'the patience of SERVERS6': { seed: 3, file: rules, edits: [['hungMs = 2_000', 'hungMs = 200']] },
 }
 

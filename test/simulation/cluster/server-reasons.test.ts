@@ -113,6 +113,21 @@ it('servers that all have data are told that two must start empty', async () => 
   for (const text of told) expect(text).toContain('two must start empty')
 })
 
+it('a wrong secret counts if it came before the outage, and only while its server runs', async () => {
+  const { cluster, told, a, b, c, start, three } = site()
+  await three()
+  await start([c], { secret: 'hs1_zyxwvutsrqponmlkjihgfedcba' })
+  await cluster.advance(5000)
+  await b.close()
+  await cluster.advance(200_000)
+  expect(reasonAt(a)).toContain('Give all peers the same secret')
+  expect(told.join()).not.toContain('recover')
+  c.crash()
+  // A peer counts as present until it has been silent for a minute.
+  await cluster.advance(65_000)
+  expect(reasonAt(a)).toContain('harmonydb recover')
+})
+
 it('a wrong secret is no reason to recover', async () => {
   const { cluster, told, a, b, c, start, three } = site()
   await three()
