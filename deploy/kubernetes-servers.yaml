@@ -4,7 +4,11 @@
 #   kubectl apply -f deploy/kubernetes-servers.yaml
 #   kubectl exec harmonydb-server-0 -- harmonydb status --dir /data/room
 #
-# Give your other peers the three addresses of --signaling, and `bootstrap: false`.
+# Give your other peers the three addresses of --signaling, and `bootstrap: false`. Those names hold
+# in this namespace.
+#
+# `recover` and `restore` need a stopped server. Scale the StatefulSet to 0, and run them in a pod of
+# the same image that mounts the claim, such as data-harmonydb-server-0, at /data.
 #
 # After each change of the pods, such as a new image, apply this file and run:
 #

@@ -6,8 +6,9 @@
 import * as advice from '../../src/base/advice.ts'
 
 const onCommandLine: Readonly<Record<keyof typeof advice, string>> = {
-  recoverOne: 'stop one that is left, run "harmonydb recover" on its directory, and start the others empty',
-  recoverMember: 'stop a member, run "harmonydb recover" on its directory, and start the others empty',
+  recoverOne: 'stop the one with the newest data, run "harmonydb recover" on its directory, and start the others empty',
+  recoverMember:
+    'stop the member with the newest data, run "harmonydb recover" on its directory, and start the others empty',
   recoverSurvivor: 'run "harmonydb recover" on',
   followRecovery: 'start the others empty, or with --discard-local',
   joinToReach: 'Run "harmonydb serve" with this directory and its room to reach the others',
@@ -46,8 +47,8 @@ const onCommandLine: Readonly<Record<keyof typeof advice, string>> = {
     'To go on from the data of the witness, start with --discard-local. To discard what only the witness has, run "harmonydb recover" on the device with the newest data',
   updateWitness: 'update its server, or let the app move the room',
   localReads: '--consistency local',
-  longerTimeout: 'a longer time limit, as with --timeout-ms',
-  raiseTimeout: 'raise the time limit, as with --timeout-ms',
+  longerTimeout: 'a longer time limit (--timeout-ms, if the command has it)',
+  raiseTimeout: 'raise the time limit (--timeout-ms, if the command has it)',
   replace: 'add --replace',
   decidePrepared: 'harmonydb prepared',
   listPrepared: 'see harmonydb prepared',

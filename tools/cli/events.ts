@@ -11,11 +11,13 @@ export type Tell = (event: string, fields: Readonly<Record<string, unknown>>, li
 export function teller(json: boolean, output: Output): Tell {
   return (event, fields, lines) => {
     const { message } = fields
-    const advised = typeof message === 'string' && { message: forCommands(message) }
+    // The error of a job is the app's own text.
+    const worded = event === 'timerFailed' ? String : forCommands
+    const advised = typeof message === 'string' && { message: worded(message) }
     // Messages may have several lines, and parts from others. None must look like an event.
     const texts = json
       ? [JSON.stringify({ event, ...fields, ...advised, time: new Date().toISOString() })]
-      : lines.map(line => forCommands(line).replaceAll('\n', '\n    '))
+      : lines.map(line => worded(line).replaceAll('\n', '\n    '))
     for (const text of texts) output.line(text).catch(() => {})
   }
 }

@@ -88,7 +88,12 @@ function openSocket({ url, token }: ControlAddress): Promise<WebSocket | undefin
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (isHandshakeTimeout(error)) {
-        reject(new HarmonyError('TIMEOUT', `the peer at ${url} does not answer (${connectTimeoutMs / 1000} s)`))
+        reject(
+          new HarmonyError(
+            'TIMEOUT',
+            `the peer at ${url} does not answer (${connectTimeoutMs / 1000} s); check that its process runs, and that its disk does not hang`,
+          ),
+        )
       } else resolve(undefined)
     })
   })
