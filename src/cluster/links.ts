@@ -143,7 +143,7 @@ export class Links {
 
   private linkPresence(peer: PeerId): void {
     if (this.host.isSealed?.()) return
-    if (((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.presence) !== 0) this.hub?.linked(peer)
+    if (this.hasFeature(peer, 'presence')) this.hub?.linked(peer)
   }
 
   start(join: Pick<PeerJoin, 'room' | 'secret' | 'rendezvous' | 'isDirectOnly' | 'mesh'>, advert: Advert): void {
@@ -237,7 +237,7 @@ export class Links {
   }
 
   packsFor(peer: PeerId): boolean {
-    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.packing) !== 0 && this.mayPack
+    return this.hasFeature(peer, 'packing') && this.mayPack
   }
 
   /** Undefined: nothing is packed for this peer, as between servers, where that only costs time. */
@@ -371,13 +371,13 @@ export class Links {
   }
   /** Both ends of the link to this peer wake their quiesced groups when it ends (QUIET5). */
   isWatched(peer: PeerId): boolean {
-    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.rest) !== 0
+    return this.hasFeature(peer, 'rest')
   }
   checksAncestry(peer: PeerId): boolean {
-    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.ancestry) !== 0
+    return this.hasFeature(peer, 'ancestry')
   }
   keepsOrder(peer: PeerId): boolean {
-    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures.ordering) !== 0
+    return this.hasFeature(peer, 'ordering')
   }
   setPace(pace: Pace): void {
     this.pace = pace
@@ -434,6 +434,11 @@ export class Links {
   end(): void {
     this.close()
     this.hub?.close()
+  }
+
+  /** Whether both ends of the link to this peer have it. False without a link. */
+  private hasFeature(peer: PeerId, feature: keyof typeof linkFeatures): boolean {
+    return ((this.mesh?.featuresOf(peer) ?? 0) & linkFeatures[feature]) !== 0
   }
 
   private remember(peer: PeerId, advert: Advert): void {

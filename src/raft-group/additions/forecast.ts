@@ -141,8 +141,9 @@ export class Forecast {
       const { expected } = this.entries.shift()!
       if (this.included === 0) continue
       this.included--
-      if (applied.type === 'writes') this.forget(applied)
-      if (applied.type === 'writes' && !this.isAsExpected(applied, expected ?? [])) this.reset()
+      if (applied.type !== 'writes') continue
+      this.forget(applied)
+      if (!this.isAsExpected(applied, expected ?? [])) this.reset()
     }
   }
 
