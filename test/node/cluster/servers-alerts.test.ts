@@ -1,28 +1,19 @@
 /** Three servers, started as their StatefulSet does, have the metrics that the manual names. */
-import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
-import net, { type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { generateSecret } from '../../../platform/node/entry.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { bundle, eventOf, temporaryFolder, Watched } from '../cli-kit.ts'
 
 const textOf = (path: string): string => readFileSync(join(import.meta.dirname, '../../..', path), 'utf8')
 const section = /^### Alerts for `serve`$(.*?)^##/ms.exec(textOf('docs/reference/operating.md'))![1]!
 
-async function freePorts(): Promise<number[]> {
-  const servers = [0, 1, 2].map(() => net.createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map(server => once(server, 'listening')))
-  const ports = servers.map(server => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map(server => once(server.close(), 'close')))
-  return ports
-}
-
 test('the alert fires once the majority is gone, and SIGHUP ends a server with status 0', async () => {
   const folder = temporaryFolder()
   onTestFinished(() => folder.remove())
   writeFileSync(folder.in('secret.txt'), generateSecret())
-  const [{ cli }, ports] = await Promise.all([bundle(), freePorts()])
+  const [{ cli }, ports] = await Promise.all([bundle(), freePorts(3)])
   const servers = ports.map((port, at) => {
     const args = textOf('deploy/kubernetes-servers.yaml')
       .replaceAll('/data/room', `data-${at}`)

@@ -7,7 +7,6 @@ import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
-import net, { type AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text as textIn } from 'node:stream/consumers'
 import { promisify } from 'node:util'
@@ -17,6 +16,7 @@ import { createHost } from '../../../platform/node/hosting/entry.ts'
 import { listen } from '../../../platform/node/listener.ts'
 import { batchBytesMax, valueBytesMax } from '../../../src/core-ports/limits.ts'
 import { createProgram } from '../../../tools/cli/program.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { isDeep } from '../../support/seeds.ts'
 import { temporaryFolder } from '../cli-kit.ts'
 
@@ -108,14 +108,6 @@ describe.runIf(isDeep)('the programs that read them', () => {
       await ended
     })
     return child
-  }
-
-  async function freePorts(count: number): Promise<number[]> {
-    const servers = Array.from({ length: count }, () => net.createServer().listen(0, '127.0.0.1'))
-    await Promise.all(servers.map(server => once(server, 'listening')))
-    const ports = servers.map(server => (server.address() as AddressInfo).port)
-    await Promise.all(servers.map(server => once(server.close(), 'close')))
-    return ports
   }
 
   /** With the line for a second cell. */
