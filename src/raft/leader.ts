@@ -378,10 +378,16 @@ export function confirmReads(state: State): void {
   if (roundDue(state)) answer(state, state.rounds.takeWaiting(state.commit))
 }
 
+/** @param question If another peer has asked, it did so in this term. */
 export function askRead(state: State, question: Question): void {
   wake(state)
-  if (!state.rounds.ask(question)) refuseRead(state, question)
+  if (needsNoRound(state, question)) answer(state, [{ ...question, index: state.commit }])
+  else if (!state.rounds.ask(question)) refuseRead(state, question)
 }
+
+/** The question stands for its sender's answer to a heartbeat (`read-index.ts`). */
+const needsNoRound = (state: State, { from }: Question): boolean =>
+  from !== undefined && knowsCommit(state) && state.peers.areMajority(id => id === from)
 
 function answerReads(state: State): void {
   answer(state, state.rounds.confirmed(state.peers.readRoundReached()))

@@ -11,6 +11,14 @@
  * A follower forwards its questions to the leader, each under the follower's own number. A question
  * lives until it is answered, or the leader changes. If it may have been lost, it is repeated under
  * the same number. The answer to any copy counts, because all of them left after the read began.
+ *
+ * All that a round shows is that each peer of a majority was still in the leader's term at some
+ * moment after the read began. A later leader needs the vote of one of them, so it had committed
+ * nothing before the read. A forwarded question shows the same of its sender, because it carries
+ * the term in which it was sent. So if the sender and the leader are a majority, as among three
+ * voters, the leader answers at once. That majority is counted like a round's: in each half of the
+ * newest configuration, and only among voters. It holds for this question alone, and gives no
+ * lease, because a peer that asks promises nothing. `docs/internals/raft.md` has the cases.
  */
 import type { Index, PeerId } from '../base/ids.ts'
 

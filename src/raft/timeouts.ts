@@ -25,7 +25,7 @@ import type { State } from './state.ts'
 /** WAIT4, in units of `electionTicks`: longer than a full bulk lane takes on a narrow line. */
 const bytesAloneMax = 150
 
-/** For what takes two round trips: a forwarded read, or a leadership transfer. */
+/** For what may take two round trips: a forwarded read, or a leadership transfer. */
 export const exchangeTicks = ({ limits, links }: State, id: PeerId): number =>
   Math.max(limits.electionTicks, 2 * links.marginTicks(id))
 

@@ -204,6 +204,16 @@ export const ofConsensus: readonly NamedMutation[] = [
     file: 'src/raft/leader.ts',
     edits: [['votesAlone(lastCommitted, id) && isPair', 'isPair']],
   },
+  {
+    name: "a follower's read needs no round, even if it and the leader are a minority",
+    file: 'src/raft/leader.ts',
+    edits: [[' && state.peers.areMajority(id => id === from)', '']],
+  },
+  {
+    name: "a follower's read is answered before the leader knows what is committed",
+    file: 'src/raft/leader.ts',
+    edits: [['from !== undefined && knowsCommit(state)', 'from !== undefined']],
+  },
 ]
 
 /** Found by whole clusters (`harmonydb simulate`). */
