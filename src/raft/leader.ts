@@ -12,6 +12,7 @@
  *
  * SEND1  Data are sent again only after the follower has refused an append. The answer to a
  *       heartbeat causes at most an append without data, which finds out whether one was lost.
+ *       While appends are pipelined that happens once in a tick, however many read rounds it has.
  * SEND2  An append with a large entry is marked `isBulk`, so that heartbeats can overtake it.
  *       Appends must not overtake each other: the follower would refuse one. So a large entry waits
  *       until all unmarked appends are acknowledged, and all appends after it are marked while a
@@ -319,7 +320,8 @@ export function onHeartbeatReply(state: State, message: HeartbeatReply): void {
   const peer = followerOf(state, message.from)
   if (peer === undefined) return
   // The follower is alive but has not acknowledged everything: messages may have been lost.
-  if (peer.match < state.log.last || peer.state !== 'replicate') {
+  if ((peer.match < state.log.last && peer.nudgedTick < state.now) || peer.state !== 'replicate') {
+    peer.nudgedTick = state.now
     peer.paused = false
     peer.nudged = true
     state.sendsDue = true

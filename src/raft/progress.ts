@@ -78,6 +78,8 @@ export class Progress {
   paused = false
   /** Send an append even if it is empty. Its answer tells whether a message was lost. */
   nudged = false
+  /** The last tick in which its answer to a heartbeat caused such an append (SEND1). */
+  nudgedTick = -1
   /** The newest commit index sent in an append. */
   commitSent = 0
   /** One of its clients waits until everything up to here is committed. */
