@@ -15,7 +15,7 @@ export interface NamedMutation extends Mutation {
    */
   readonly seed?: number
   /** The run of `network-run.ts` that finds it, if that is not the usual one. */
-  readonly inModel?: 'runHandOvers'
+  readonly inModel?: 'runHandOvers' | 'runPairs'
 }
 
 interface TestedMutation extends NamedMutation {
@@ -58,6 +58,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a follower commits entries after those of the append',
+    seed: 15,
     file: 'src/raft/follower.ts',
     edits: [['Math.min(message.commit, lastNew)', 'Math.min(message.commit, log.last)']],
   },
@@ -69,7 +70,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'an append truncates the entries after its own',
-    seed: 44,
+    seed: 29,
     file: 'src/raft/follower.ts',
     edits: [
       [
@@ -90,7 +91,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a restart forgets the vote',
-    seed: 35,
+    seed: 21,
     file: 'src/raft/state.ts',
     edits: [['this.vote = restored.hardState.vote', 'this.vote = undefined']],
   },
@@ -127,7 +128,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a completed write vouches for entries that were truncated meanwhile',
-    seed: 18,
+    seed: 12,
     file: 'src/raft/follower.ts',
     edits: [['  state.log.truncate(from)\n  state.appends.truncated(from)\n', '  state.log.truncate(from)\n']],
   },
@@ -138,7 +139,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'an election in a joint configuration needs only one half',
-    seed: 38,
+    seed: 275,
     file: 'src/raft/quorum.ts',
     edits: [
       ["return first === 'won' && second === 'won' ? 'won' : 'pending'", "return first === 'won' ? 'won' : 'pending'"],
@@ -146,7 +147,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a joint configuration commits with only one half',
-    seed: 38,
+    seed: 77,
     file: 'src/raft/progress.ts',
     edits: [
       [
@@ -157,13 +158,13 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'half of an even number is a majority',
-    seed: 183,
+    seed: 41,
     file: 'src/raft/quorum.ts',
     edits: [['return values[Math.floor(length / 2)]!', 'return values[Math.floor((length - 1) / 2)]!']],
   },
   {
     name: 'entries of earlier terms are committed by counting',
-    seed: 97,
+    seed: 100,
     file: 'src/raft/leader.ts',
     edits: [
       ['if (reached <= state.commit || reached < state.termStart) return', 'if (reached <= state.commit) return'],
@@ -171,13 +172,13 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a read does not confirm leadership',
-    seed: 19,
+    seed: 107,
     file: 'src/raft/progress.ts',
     edits: [['return this.reached(peer => peer.readRound)', 'return this.self.readRound']],
   },
   {
     name: 'a joint configuration is left before it is committed',
-    seed: 38,
+    seed: 190,
     file: 'src/raft/leader.ts',
     edits: [
       [
@@ -193,7 +194,7 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: 'a snapshot is installed in front of any log',
-    seed: 145,
+    seed: 285,
     file: 'src/raft/follower.ts',
     edits: [['if (log.matches(base.index, base.term)) commitThrough', 'if (log.last >= base.index) commitThrough']],
   },
@@ -206,11 +207,15 @@ export const ofConsensus: readonly NamedMutation[] = [
   },
   {
     name: "a follower's read needs no round, even if it and the leader are a minority",
+    seed: 18,
+    inModel: 'runPairs',
     file: 'src/raft/leader.ts',
     edits: [[' && state.peers.areMajority(id => id === from)', '']],
   },
   {
     name: "a follower's read is answered before the leader knows what is committed",
+    seed: 19,
+    inModel: 'runPairs',
     file: 'src/raft/leader.ts',
     edits: [['from !== undefined && knowsCommit(state)', 'from !== undefined']],
   },

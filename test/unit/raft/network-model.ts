@@ -85,6 +85,8 @@ const contests: Weather = random => ({
 })
 /** Leaders add a voter or remove one, and at once try to be the only voter. */
 export const handOvers: Weather = random => ({ ...changes(random), change: random.pick([60, 200]) })
+/** A leader is cut off together with one other peer. Neither notices, and all peers read. */
+export const pairs: Weather = random => ({ ...changes(random), change: random.pick([0, 10, 40]), cut: 5 })
 const weathers = [mixed, mixed, elections, changes, contests, contests]
 
 export class NetworkModel {
@@ -109,7 +111,7 @@ export class NetworkModel {
   private network: Message[] = []
   /** Directions from>to that are cut. */
   private readonly cut = new Set<string>()
-  private frozen: ModelNode | undefined
+  private frozen: readonly ModelNode[] = []
   private readonly leaders = new Map<number, PeerId>()
   private readonly contents = new Map<string, string>()
   private readonly asked = new Map<number, { readonly node: ModelNode; readonly committed: number }>()
@@ -192,7 +194,7 @@ export class NetworkModel {
       case 'propose':
         return this.act(this.proposer(node), proposer => proposer.raft.propose(data(`c${this.nextCommand++}`)))
       case 'ask':
-        return this.act(this.proposer(node), asker => this.ask(asker))
+        return this.act(this.weather === pairs ? node : this.proposer(node), asker => this.ask(asker))
       case 'change':
         return this.act(this.proposer(node), proposer => this.change(proposer))
       case 'transfer':
@@ -204,7 +206,7 @@ export class NetworkModel {
       case 'compact':
         return this.act(this.random.chance(0.5) ? this.proposer(node) : node, each => this.compact(each))
       case 'cut':
-        return this.cutSome()
+        return this.weather === pairs ? this.cutOff([this.proposer(node), node]) : this.cutSome()
       case 'uncut':
         return this.uncut()
       case 'scene':
@@ -246,9 +248,7 @@ export class NetworkModel {
     const voters = nodes.filter(({ id, raft }) => isVoter(raft.status().configuration, id))
     if (voters.length === 0) return
     const inside = new Set(random.shuffle(voters).slice(0, random.between(1, voters.length)))
-    for (const from of nodes) {
-      for (const to of nodes) if (inside.has(from) !== inside.has(to)) this.cut.add(`${from.id}>${to.id}`)
-    }
+    this.separate(inside)
     const candidate = random.pick([...inside])
     for (const node of inside) {
       if (node.raft.status().role === 'leader') continue
@@ -270,7 +270,7 @@ export class NetworkModel {
 
   private tick(): void {
     const node = this.random.pick(this.clocks)
-    if (this.frozen !== node) this.act(node, () => node.raft.tick())
+    if (!this.frozen.includes(node)) this.act(node, () => node.raft.tick())
   }
 
   private drawEvent(): Event {
@@ -370,7 +370,20 @@ export class NetworkModel {
 
   private uncut(): void {
     this.cut.clear()
-    this.frozen = undefined
+    this.frozen = []
+  }
+
+  private separate(inside: ReadonlySet<ModelNode>): void {
+    for (const from of this.nodes) {
+      for (const to of this.nodes) if (inside.has(from) !== inside.has(to)) this.cut.add(`${from.id}>${to.id}`)
+    }
+  }
+
+  /** Without ticks they do not notice it. */
+  private cutOff(some: readonly ModelNode[]): void {
+    this.uncut()
+    this.separate(new Set(some))
+    this.frozen = some
   }
 
   private cutSome(): void {
@@ -378,7 +391,7 @@ export class NetworkModel {
     const alone = random.chance(0.6) ? this.proposer(random.pick(nodes)) : undefined
     const style = random.pick(['links', 'alone', 'alone', 'deaf', 'mute', 'halves'])
     // Without ticks it does not notice that it is alone.
-    if (alone !== undefined && random.chance(0.5)) this.frozen = alone
+    if (alone !== undefined && random.chance(0.5)) this.frozen = [alone]
     const half = new Set(random.shuffle([...nodes]).slice(0, 2))
     for (const from of nodes) {
       for (const to of nodes) {

@@ -1,7 +1,7 @@
 /** Runs one seed of the hostile network, then checks that the healed one makes progress. */
 import { isVoter } from '../../../src/raft/configuration.ts'
 import { data } from './model-node.ts'
-import { handOvers, NetworkModel, type Weather } from './network-model.ts'
+import { handOvers, NetworkModel, pairs, type Weather } from './network-model.ts'
 
 const eventsPerSeed = 2500
 const healTicksMax = 200
@@ -24,3 +24,4 @@ export function runNetwork(seed: number, weather?: Weather): NetworkModel {
 }
 
 export const runHandOvers = (seed: number): NetworkModel => runNetwork(seed, handOvers)
+export const runPairs = (seed: number): NetworkModel => runNetwork(seed, pairs)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { seedsOf } from '../../support/seeds.ts'
-import { runHandOvers, runNetwork } from './network-run.ts'
+import { runHandOvers, runNetwork, runPairs } from './network-run.ts'
 
 const seeds = seedsOf(200, 4000)
 /**
@@ -36,6 +36,14 @@ test(`pitfall 1: nor does a leader that takes a promotion back (${fewer.length} 
   let takenBack = 0
   for (const seed of fewer) takenBack += runHandOvers(seed).takenBack
   if (fewer.length > 1) expect(takenBack).toBeGreaterThan(fewer.length)
+})
+
+test(`nor do the reads of a follower that is cut off with its leader (${fewer.length} seeds)`, {
+  timeout: 300_000 + 200 * fewer.length,
+}, () => {
+  let reads = 0
+  for (const seed of fewer) reads += runPairs(seed).readsAnswered
+  if (fewer.length > 1) expect(reads).toBeGreaterThan(fewer.length * 2)
 })
 
 test.each(pinned)('seed %i once failed', seed => {
