@@ -41,12 +41,12 @@ async function voters(seed: number, line: LineOptions) {
 }
 
 describe('on far lines', () => {
-  it.each([330, 2000])('a read of a follower takes two round trips of %i ms', async roundTripMs => {
+  it.each([330, 2000])('a read of a follower takes one round trip of %i ms', async roundTripMs => {
     const { cluster, followers } = await voters(1, { roundTripMs: roundTripMs / 2 })
     await cluster.run(followers[0].db.put('k', 1))
     const beganMs = cluster.nowMs
     expect(await cluster.run(followers[1].db.get('k'))).toBe(1)
-    expect(Math.floor((cluster.nowMs - beganMs) / roundTripMs)).toBe(2)
+    expect(Math.floor((cluster.nowMs - beganMs) / roundTripMs)).toBe(1)
   })
 
   it.each([900, 2000])('a newcomer joins a server that is %i ms away, and uses a space', async roundTripMs => {
