@@ -175,6 +175,7 @@ export class Group {
       refusal: () => host.refusal(),
       seeks: () => host.seeks(),
       isSealed: () => host.isSealed(),
+      isCut: () => links.isCut(),
       // The leader may be a peer that declares no servers.
       post: (...sent) => (host.lacksVotes(this) ? 'later' : this.post(...sent)),
       leaderKeepsOrder: () => this.forwarding.leaderKeepsOrder,

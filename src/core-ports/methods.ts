@@ -108,7 +108,8 @@ export const spaceMethods: MethodTable<SpaceMethod> = {
   snapshot: {
     ifHolderEnds: 'repeat',
     limitAt: 0,
-    answer: ({ name, version, isDetached }) => (isDetached ? { name, version, isDetached } : { name, version }),
+    answer: ({ name, version, isDetached, leadership }) =>
+      isDetached ? { name, version, isDetached } : leadership ? { name, version, leadership } : { name, version },
   },
   release: { ifHolderEnds: 'drop', isOneWay: true },
   at: { ifHolderEnds: 'repeat', limitAt: 1 },

@@ -97,7 +97,9 @@ export function packScan(request: CoreScan): Uint8Array {
 }
 
 /** The type names every field, so that a new one does not compile until it is packed. */
-export function unpackScan(packed: Uint8Array): Required<Omit<CoreScan, 'mayFallBack' | 'isLive' | 'exports'>> {
+export function unpackScan(
+  packed: Uint8Array,
+): Required<Omit<CoreScan, 'mayFallBack' | 'isLive' | 'exports' | 'leadership'>> {
   return unpack(packed, reader => {
     const consistency = reader.name() as CoreScan['consistency']
     const [maxStalenessMs, timeoutMs, limit, flags] = [reader.f64(), reader.f64(), reader.f64(), reader.varint()]

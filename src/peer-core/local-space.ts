@@ -69,6 +69,8 @@ const threadKeysMin = 200
 const threadEntriesMin = 200
 /** A write takes some ten times as long as reading an entry, and one across spaces far longer. */
 const writeWeight = 16
+/** Unlike `local`, this level waits for undecided transactions across spaces (GUARD1). */
+const withoutRound = { consistency: 'bounded', maxStalenessMs: Number.POSITIVE_INFINITY } as const
 const busy: NamedAnswer = { unexecuted: 'busy' }
 
 type IfWhole<T> = T | undefined | Promise<T | undefined>
@@ -246,9 +248,17 @@ export abstract class LocalSpace implements SpaceCore {
   snapshot(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
     if (options.exports !== undefined) return stateToExport(this.exportHost, options)
     const pause = this.turns.pause(1)
-    if (pause === undefined) return this.reading(options, this.takeForUsers)
+    if (pause === undefined) return this.snapshotNow(options)
     // The state is that of the call. Only the answer may wait for a turn, also a refusal.
-    return after(pause, async () => this.reading(options, this.takeForUsers))
+    return after(pause, async () => this.snapshotNow(options))
+  }
+
+  private snapshotNow(options: CoreReadOptions): CoreSnapshot | Promise<CoreSnapshot> {
+    const presumed = options.leadership === 'presume' ? this.clients.presumedLeadership : undefined
+    const taken = this.reading(presumed === undefined ? options : { ...options, ...withoutRound }, this.takeForUsers)
+    if (presumed === undefined && options.leadership !== 'confirm') return taken
+    const named = ({ name, version }: HeldState) => ({ name, version, leadership: presumed ?? this.clients.leadership })
+    return taken instanceof Promise ? taken.then(named) : named(taken)
   }
 
   private get exportHost(): ExportHost {

@@ -213,6 +213,14 @@ export class Replica {
   get readable(): boolean {
     return !this.stopped && this.machine.applied === this.raft.commit && (this.raft.leadsAlone || this.hasLease)
   }
+  /** See `Raft.leadsIn`. */
+  get leadsIn(): Term | undefined {
+    return this.stopped ? undefined : this.raft.leadsIn
+  }
+  /** On a leader: it has applied all its commits, and nothing suggests that it was replaced. */
+  get seemsNewest(): boolean {
+    return this.hasApplied(this.raft.commit) && this.raft.isInTouch
+  }
   private get hasLease(): boolean {
     return this.lease.isOffered && this.lease.holds(this.raft.leaseRound)
   }

@@ -142,6 +142,19 @@ export class Raft implements RaftCore {
     return state.role === 'leader' && knowsCommit(state) && isSoleVoter(state)
   }
 
+  /** The term in which this peer leads and knows all commits. Undefined if it does not. */
+  get leadsIn(): Term | undefined {
+    const { state } = this
+    return state.role === 'leader' && knowsCommit(state) ? state.term : undefined
+  }
+
+  /** On a leader: a majority is connected and has answered the last heartbeat. */
+  get isInTouch(): boolean {
+    const { peers, now, limits, quiesced, linked } = this.state
+    const hasAnswered = (id: PeerId): boolean => now - peers.get(id)!.heardTick <= limits.heartbeatTicks + 1
+    return !quiesced && peers.areMajority(id => linked?.has(id) !== false && hasAnswered(id))
+  }
+
   /** This peer leads, and a committed configuration makes it the only member. */
   get isAlone(): boolean {
     const { state } = this

@@ -75,6 +75,8 @@ export interface ClientsHost {
   seeks(): boolean
   /** The room has moved, so even its leader may lack the newest state. */
   isSealed(): boolean
+  /** The app has called `partition(true)`. */
+  isCut(): boolean
   readonly post: WritesHost['post']
   readonly leaderKeepsOrder: WritesHost['leaderKeepsOrder']
   readonly progressMs: WritesHost['progressMs']
@@ -351,6 +353,24 @@ export class Clients {
     // A leader that is the only voter, or holds a lease, needs no round of heartbeats.
     const { host } = this
     return host.replica()?.readable === true && host.unusable() === undefined && !host.seeks() && !host.isSealed()
+  }
+
+  /** Names the term in which this peer leads the group. Undefined if it does not lead. */
+  get leadership(): string | undefined {
+    const { host } = this
+    const replica = host.replica()
+    if (replica?.leadsIn === undefined || host.seeks() || host.isSealed()) return undefined
+    return `${replica.cluster}/${host.group}/${host.self}/${replica.leadsIn}`
+  }
+
+  /**
+   * PRESUME1. The `leadership`, if this replica has the newest state unless it was replaced, and a
+   * linearizable read would wait for a round to find that out.
+   */
+  get presumedLeadership(): string | undefined {
+    const replica = this.host.replica()
+    const gains = replica?.leadsIn !== undefined && !replica.readable && replica.seemsNewest
+    return gains && !this.host.isCut() ? this.leadership : undefined
   }
 
   /** For a backup, which reads the log. Undefined while the peer starts a new history. */

@@ -29,6 +29,8 @@ export type DataClients = Pick<
   | 'read'
   | 'peek'
   | 'passes'
+  | 'leadership'
+  | 'presumedLeadership'
   | 'snapshot'
   | 'write'
   | 'prepared'
@@ -122,6 +124,14 @@ export class SpaceClients implements DataClients, WatchedSpace {
   passes(level: ReadLevel): boolean {
     const { present } = this
     return present === undefined ? this.host.home.passes(level) && this.isAbsent : present.clients.passes(level)
+  }
+
+  get leadership(): string | undefined {
+    return this.present?.clients.leadership
+  }
+
+  get presumedLeadership(): string | undefined {
+    return this.present?.clients.presumedLeadership
   }
 
   peek<T>(level: ReadLevel, operation: (view: View) => T): { readonly value: T } | undefined {

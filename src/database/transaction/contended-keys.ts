@@ -7,14 +7,15 @@
  * Turns only save work. Correctness never depends on them, because each commit is validated, and
  * other peers do not know them. So nothing waits long: a turn ends if its function takes more than
  * `turnMsMax`, and a transaction that has waited for `waitMsMax`, for example because of a slow
- * commit, commits without a turn.
+ * commit, commits without a turn. The round trips of a turn's first read and of its commit do not
+ * count: on a far link, each is longer than a whole turn.
  */
 import type { Clock } from '../../platform.ts'
 import { Deadlines, type Expiring } from './deadlines.ts'
 
 const turnMsMax = 50
-/** Long enough for a line of many commits: where most of a line gives up, most lose again. */
-const waitMsMax = 1000
+/** Long enough for a queue of commits on a far link: where most of it gives up, most lose again. */
+const waitMsMax = 5000
 /** Turns are given to those that can have them at once. After this time, nothing overtakes. */
 const overtakenMsMax = 20
 
@@ -28,7 +29,9 @@ export interface Touched {
 
 export interface Turn extends Expiring {
   readonly keys: readonly Touched[]
-  isOver: boolean
+  deadlineMs: number
+  /** Its time runs only in `running`. */
+  phase: 'running' | 'suspended' | 'committing' | 'over'
 }
 
 interface Waiting extends Expiring {
@@ -95,7 +98,7 @@ export class ContendedKeys {
       const waiting: Waiting = {
         keys,
         sinceMs,
-        deadlineMs: sinceMs + Math.min(waitMsMax, keys.some(({ isRange }) => isRange) ? leftMs / 4 : leftMs),
+        deadlineMs: sinceMs + Math.min(waitMsMax, leftMs / (keys.some(({ isRange }) => isRange) ? 4 : 2)),
         slot: undefined,
         go: resolve,
         isAwaited: true,
@@ -110,15 +113,28 @@ export class ContendedKeys {
     })
   }
 
+  /** The function waits for other peers. Its time begins anew when that wait has ended. */
+  suspend(turn: Turn, wait: Promise<unknown>): void {
+    if (turn.phase !== 'running') return
+    turn.phase = 'suspended'
+    this.deadlines.delete(turn)
+    const resume = (): void => {
+      if (turn.phase === 'suspended') this.run(turn)
+    }
+    wait.then(resume, resume)
+  }
+
   /** Keeps the turn for the commit. Returns false if the function was too slow for it. */
   keep(turn: Turn): boolean {
+    if (turn.phase === 'over') return false
+    turn.phase = 'committing'
     this.deadlines.delete(turn)
-    return !turn.isOver
+    return true
   }
 
   leave(turn: Turn): void {
-    if (turn.isOver) return
-    turn.isOver = true
+    if (turn.phase === 'over') return
+    turn.phase = 'over'
     this.deadlines.delete(turn)
     this.taken.remove(turn.keys)
     this.look()
@@ -141,9 +157,14 @@ export class ContendedKeys {
 
   private given(keys: readonly Touched[]): Turn {
     this.taken.add(keys)
-    const deadlineMs = this.clock.now() + turnMsMax
-    const turn: Turn = { keys, isOver: false, deadlineMs, slot: undefined, expire: () => this.leave(turn) }
+    const turn: Turn = { keys, phase: 'committing', deadlineMs: 0, slot: undefined, expire: () => this.leave(turn) }
     return turn
+  }
+
+  private run(turn: Turn): void {
+    turn.phase = 'running'
+    turn.deadlineMs = this.clock.now() + turnMsMax
+    this.deadlines.add(turn)
   }
 
   /** Looks once for all transactions that end together, as those of one log entry do. */
@@ -164,7 +185,7 @@ export class ContendedKeys {
       if (this.taken.allow(one.keys) && reserved.allow(one.keys)) {
         const turn = this.given(one.keys)
         this.deadlines.delete(one)
-        this.deadlines.add(turn)
+        this.run(turn)
         one.go(turn)
         return false
       }

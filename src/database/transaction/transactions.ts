@@ -24,6 +24,7 @@ import { ContendedKeys, type Turn } from './contended-keys.ts'
 import { Deadlines } from './deadlines.ts'
 import { beginBody, type InnerCall, innerCall, ownConflict } from './inner-writes.ts'
 import { errorAfterFallback } from './own-writes.ts'
+import { Presumption } from './presumption.ts'
 import { CoreTransaction } from './transaction.ts'
 
 const lockings = ['optimistic', 'pessimistic'] as const
@@ -170,6 +171,9 @@ export class Transactions {
     if (previous !== undefined) tx.defaults.earlier = previous.defaults.made()
     call.tx = tx
     tx.inner = call.inner
+    if (mayPresume(call)) tx.reads.presumption = new Presumption(this.core, tx)
+    const { turn } = call
+    if (turn !== undefined) tx.reads.onTaking = taking => this.contended.suspend(turn, taking)
     const body = beginBody(this.core, call.fn, call.retries >= suspectAfter || call.ownConflicts !== undefined)
     tx.body = body
     // A timeout, a signal or another call may end the transaction while `fn` is still running.
@@ -177,7 +181,10 @@ export class Transactions {
     try {
       const result = await (body === undefined ? call.fn(tx) : body.run(() => call.fn(tx)))
       body?.end()
-      if (call.turn !== undefined && !tx.hasWritten) this.contended.releaseRanges(call.turn)
+      if (call.turn !== undefined && !tx.hasWritten) {
+        this.contended.releaseRanges(call.turn)
+        this.leaveTurn(call)
+      }
       if (call.turn !== undefined || this.conflicts > rareConflicts) this.takeTurn(call, tx)
       await tx.commitOnce()
       this.leaveTurn(call)
@@ -194,8 +201,9 @@ export class Transactions {
     if (call.turn !== undefined && !tx.hadConflict) this.contended.releaseRanges(call.turn)
     this.leaveTurn(call)
     try {
-      const why = tx.isAcross ? await meant(call, tx, error) : error
+      let why = tx.isAcross ? await meant(call, tx, error) : error
       await tx.rollback()
+      if (tx.reads.presumption?.isOpen) why = await confirmed(call, tx, why)
       // Otherwise the attempt failed to commit its writes, for which it needs the newest state.
       const wasReading = !tx.hasWritten || why !== error || isHarmonyError(error, 'SNAPSHOT_TOO_OLD')
       call.misread = wasReading ? call.misread + 1 : 0
@@ -355,6 +363,26 @@ const usualOptions = checkedOptions({}, {})
 
 const runOptions = (core: Warned, options: TransactionOptions | undefined): RunOptions =>
   options === undefined ? usualOptions : checkedOptions(core, options)
+
+/**
+ * See `presumption.ts`. A repeated idempotency key is answered without a check of the reads, and a
+ * transaction that only reads would gain nothing.
+ */
+const mayPresume = <T>({ run, retries }: Call<T>): boolean =>
+  run.isolation === 'serializable' && !run.readOnly && run.idempotencyKey === undefined && retries < run.retries
+
+/** PRESUME1. Returns `error` if it may reach the caller, and otherwise the failure of the round. */
+async function confirmed<T>({ run }: Call<T>, tx: CoreTransaction, error: unknown): Promise<unknown> {
+  // These errors are ours, and say nothing about what was read.
+  const isLate = error === tx.end && (isHarmonyError(error, 'TIMEOUT') || isHarmonyError(error, 'NO_QUORUM'))
+  if (isLate || tx.hadConflict || (tx.committing && isHarmonyError(error) && error.maybeCommitted)) return error
+  try {
+    await unlessAborted(tx.reads.presumption!.confirm(), run.signal, false)
+    return error
+  } catch (why) {
+    return why
+  }
+}
 
 /**
  * An error thrown after reads in several spaces may stem from an inconsistent view. If so, this

@@ -43,6 +43,13 @@ export const transactionMutations: readonly TransactionMutation[] = [
     isolation: 'serializable',
   },
   {
+    name: 'a leader reports what a transaction has only read, without a round',
+    file: 'src/database/transaction/transaction.ts',
+    edits: [['(this.writes.size === 0 || this.isAcross || ', '(this.isAcross || ']],
+    workload: 'list-append',
+    isolation: 'serializable',
+  },
+  {
     name: 'the first committer does not win',
     file: 'src/database/transaction/transaction-reads.ts',
     edits: [['checks: seen.checksOf(changed.map(({ key }) => key))', 'checks: []']],
@@ -87,7 +94,7 @@ export const transactionMutations: readonly TransactionMutation[] = [
     file: 'src/database/transaction/transaction-reads.ts',
     edits: [
       [
-        'const taken = this.core.snapshot(options)',
+        'const taken = (this.presumption ?? this.core).snapshot(options)',
         "const taken = this.core.snapshot({ ...options, consistency: 'local' })",
       ],
     ],

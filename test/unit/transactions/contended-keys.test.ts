@@ -30,7 +30,7 @@ it('go to transactions that do not touch what the others change, and each wait e
       const clock = new HandClock()
       const contended = new ContendedKeys(clock)
       const turns: Turn[] = []
-      const isFree = (keys: readonly Touched[]) => turns.every(turn => turn.isOver || !clash(turn.keys, keys))
+      const isFree = (keys: readonly Touched[]) => turns.every(turn => turn.phase === 'over' || !clash(turn.keys, keys))
       const waiting = new Set<{ readonly sinceMs: number }>()
       for (const one of steps) {
         if ('take' in one) {
@@ -50,13 +50,13 @@ it('go to transactions that do not touch what the others change, and each wait e
           if (turn !== undefined) turns.push(turn)
         } else if ('keep' in one) {
           const turn = turns[one.keep % Math.max(1, turns.length)]
-          if (turn !== undefined) expect(contended.keep(turn)).toBe(!turn.isOver)
+          if (turn !== undefined) expect(contended.keep(turn)).toBe(turn.phase !== 'over')
         } else if ('leave' in one) {
           const [turn] = turns.splice(one.leave % Math.max(1, turns.length), 1)
           if (turn !== undefined) contended.leave(turn)
         } else clock.goTo(clock.nowMs + one.waitMs)
         for (let i = 0; i < 5; i++) await Promise.resolve()
-        for (const { sinceMs } of waiting) expect(clock.nowMs - sinceMs).toBeLessThan(1000)
+        for (const { sinceMs } of waiting) expect(clock.nowMs - sinceMs).toBeLessThan(2500)
       }
       while (clock.timers.size > 0) {
         expect(clock.nowMs).toBeLessThan(10_000)

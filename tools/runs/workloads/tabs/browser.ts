@@ -37,7 +37,7 @@ function copyOf(message: unknown, transfer: object[]): unknown {
 type Listener = Parameters<RpcPort['addEventListener']>[1]
 
 /** One end of a link. Its process gets no message while it is frozen, and none after its death. */
-class Port implements RpcPort {
+export class Port implements RpcPort {
   other: Port = this
   private readonly cluster: SimulatedCluster
   private readonly random: SeededRandom
