@@ -17,7 +17,7 @@ const calls = {
 
 /** Whole round trips for each of `calls`, in their order. */
 const expected = [
-  { voters: 3, role: 'leader', trips: [1, 1, 2, 1] },
+  { voters: 3, role: 'leader', trips: [1, 1, 1, 1] },
   { voters: 3, role: 'follower', trips: [2, 1, 3, 1] },
   { voters: 5, role: 'follower', trips: [2, 2, 4, 2] },
 ]
