@@ -33,6 +33,14 @@ describe.each([40, 400])('with round trips of %i ms', roundTripMs => {
     }
   })
 
+  test('its transaction that reads and writes takes one, too', async () => {
+    const w = await started('transaction')
+    await w.tripsToCommit(w.laptop)
+    const beganMs = w.cluster.nowMs
+    await w.run(w.laptop.db.transaction(async tx => tx.put('count', Number(await tx.get('laptop')) + 1)))
+    expect((w.cluster.nowMs - beganMs) / roundTripMs).toBeLessThan(1.3)
+  })
+
   test.each([
     ['entries', 100],
     ['a snapshot', 60_000],
