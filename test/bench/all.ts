@@ -32,10 +32,15 @@ const runs: Readonly<Record<string, Run>> = {
   },
   queries: { suite: 'queries', flags: {}, minutes: 1 },
   'storage-browser': { suite: 'storage-browser', flags: {}, minutes: 8 },
-  replication: { suite: 'replication', flags: {}, minutes: 7 },
+  replication: { suite: 'replication', flags: { seconds: '1' }, minutes: 10 },
   'transactions-three': {
     suite: 'transactions',
-    flags: { rounds: '1', seconds: '1', cases: threeCaseNames.join(',') },
+    flags: { rounds: '1', seconds: '1', cases: threeCaseNames.filter(name => name.includes('-64')).join(',') },
+    minutes: 2,
+  },
+  'transactions-one': {
+    suite: 'transactions',
+    flags: { seconds: '1', engines: 'harmonydb,etcd', cases: 'three-increment-1,three-transfer-1' },
     minutes: 2,
   },
   threads: { suite: 'threads', flags: {}, minutes: 2 },

@@ -331,7 +331,7 @@ transactions
     increment-N     N callers; a transaction adds one to a counter
     transfer-N      N callers; a transaction takes one from a counter and adds it to another
     NAME-hot        with only 16 counters, so that callers conflict all the time
-    three-NAME      on three nodes, as in replication
+    three-NAME      on three nodes, cold and warm, as in replication
   retriesPerOp: failed attempts for each committed transaction; waitsPerOp: waits for a lock.
 
 threads
@@ -351,6 +351,7 @@ replication
     get-local-N     N callers; reads may be stale
     failover-…      the longest time without an acknowledged write when the leader is killed
                     (kill -9), closes (etcd: SIGTERM), or leaves the cluster
+    Cases with calls report NAME-cold for new nodes, and NAME-warm after 8 times --seconds of work.
 
 guests
   Engines: ${guestEngineNames.join(', ')}

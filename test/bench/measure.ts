@@ -27,11 +27,11 @@ const samplesMax = 4_000_000
 const samples = new Float32Array(samplesMax)
 
 /**
- * Each caller waits for its operation before it starts the next. A warm-up of a quarter of the time
- * comes first and is not measured.
+ * Each caller waits for its operation before it starts the next.
+ * @param warmsUp A warm-up of a quarter of the time comes first, and is not measured.
  */
-export async function measure(work: Work, callers: number, seconds: number): Promise<Measured> {
-  await run(work, callers, seconds / 4, 0)
+export async function measure(work: Work, callers: number, seconds: number, warmsUp = true): Promise<Measured> {
+  if (warmsUp) await run(work, callers, seconds / 4, 0)
   return run(work, callers, seconds, 1 << 16)
 }
 

@@ -4,10 +4,7 @@ import type { Records } from './records.ts'
 import { Inserted, workOf } from './storage-cases.ts'
 import type { Store, Transact } from './stores/store.ts'
 
-/**
- * Number of callers for each case, in the order in which they run. Reads come first, because a
- * store may still do background work after a burst of writes.
- */
+/** Number of callers for each case, in the order in which they run. */
 export const loads = {
   'get-local-1': 1,
   'get-local-64': 64,

@@ -60,14 +60,14 @@ const handlers: Requests = {
       await batch(Array.from({ length }, (_, i) => ({ key: all.key(from + i), value: all.value(from + i, 0) })))
     }
   },
-  async measure({ name, round, seconds, records: count }) {
+  async measure({ name, seed, seconds, warmsUp, records: count }) {
     const all = await loaded(count)
-    return measure(loadWork(name, replica, all, round), loads[name], seconds)
+    return measure(loadWork(name, replica, all, seed), loads[name], seconds, warmsUp)
   },
-  async transact({ name, engine, round, seconds, records: count }) {
+  async transact({ name, engine, seed, seconds, warmsUp, records: count }) {
     const { lockWaits } = replica
     const store = { transact: replica.transactAs(engine), ...(lockWaits !== undefined && { lockWaits }) }
-    return measureTransactions(name, store, await loaded(count), round, seconds)
+    return measureTransactions(name, store, await loaded(count), seed, seconds, warmsUp)
   },
   checkSum: ({ records: count, increments, engine }) => checkSum(recordsOf(count), dataOf(engine).get, increments),
   async beginWrites(loading) {

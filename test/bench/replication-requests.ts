@@ -43,6 +43,13 @@ export interface LoadingFor extends Loading {
   readonly engine?: string
 }
 
+/** One run of a case. */
+export interface Turn extends Loading {
+  readonly seed: number
+  readonly seconds: number
+  readonly warmsUp: boolean
+}
+
 /** All requests by name. */
 export interface Requests extends EnduranceRequests {
   open(opening: Opening): Promise<void>
@@ -50,17 +57,8 @@ export interface Requests extends EnduranceRequests {
   /** The processor time of this process so far, of all threads. */
   cpuMs(nothing: null): Promise<number>
   load(loading: LoadingFor): Promise<void>
-  measure(
-    task: Loading & { readonly name: LoadName; readonly round: number; readonly seconds: number },
-  ): Promise<Measured>
-  transact(
-    task: Loading & {
-      readonly name: TransactionCase
-      readonly engine: string
-      readonly round: number
-      readonly seconds: number
-    },
-  ): Promise<TransactionsMeasured>
+  measure(task: Turn & { readonly name: LoadName }): Promise<Measured>
+  transact(task: Turn & { readonly name: TransactionCase; readonly engine: string }): Promise<TransactionsMeasured>
   /** @throws Error unless the counters in the records add up to `increments`. */
   checkSum(task: LoadingFor & { readonly increments: number }): Promise<void>
   /** Starts one caller that writes until `endWrites`. */

@@ -1,8 +1,8 @@
 /**
  * The suite `replication`, and the cases of `transactions` that need three nodes: HarmonyDB and
  * etcd, each node a process with its own directory. The systems take turns, each with new nodes in
- * every round, and the results are medians over the rounds. Reads are measured before writes,
- * because a store may still do background work after a burst of writes.
+ * every round, and the results are medians over the rounds. Each case is measured twice: cold, in
+ * the first pass of new nodes over the cases, and warm, in the last one.
  */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,6 +13,7 @@ import { killNodeProcesses } from './clusters/node-process.ts'
 import { isStart, linesOf, type Measurement } from './lines.ts'
 import { summary } from './measure.ts'
 import { type FailoverName, failovers, type LoadName, loads, replicationCaseNames } from './replication-cases.ts'
+import type { Turn } from './replication-requests.ts'
 import { spacesEngine } from './stores/harmonydb-spaces.ts'
 import { NotInstalled } from './stores/store.ts'
 import { transactionPolicies } from './stores/transaction-policies.ts'
@@ -36,6 +37,8 @@ export const threeEngineNames: readonly string[] = Object.values(systems).flatMa
 const lossesEachRound = 2
 /** The gap in writes is over if writes succeed this long after the leader was lost. */
 const lossMs = 2500
+/** Before the warm pass, the nodes have worked for at least this many times `--seconds`. */
+const warmUpTurns = 8
 
 export const endReplication = (): void => {
   killNodeProcesses()
@@ -53,12 +56,14 @@ async function runSystems(suite: string, caseNames: readonly string[], options: 
   let failures = 0
   const names = Object.keys(systems).filter(name => systems[name]!.engines.some(one => options.engines.includes(one)))
   const absent = new Set<string>()
+  const chosen = caseNames.filter(name => options.cases.includes(name))
+  const parts = [...new Set(chosen.map(partOf))].map(part => chosen.filter(name => partOf(name) === part))
   for (let round = 1; round <= rounds; round++) {
     for (const name of rotated(names, round)) {
       if (absent.has(name)) continue
       progress(`round ${round} of ${rounds}, ${records} records: ${name}`)
       try {
-        await runRound(options, name, round, results)
+        for (const cases of parts) await runRound({ ...options, cases }, name, round, results)
       } catch (error) {
         if (error instanceof NotInstalled) absent.add(name)
         if (!(error instanceof NotInstalled) || options.isChosen) failures++
@@ -67,7 +72,17 @@ async function runSystems(suite: string, caseNames: readonly string[], options: 
       endReplication()
     }
   }
-  return { lines: linesOf({ suite, records, caseNames }, results), failures }
+  const reported = caseNames.flatMap(name => (isStart(name) ? name : [`${name}-cold`, `${name}-warm`]))
+  return { lines: linesOf({ suite, records, caseNames: reported }, results), failures }
+}
+
+/**
+ * Each part has nodes of its own. Another part would warm them up, and after a burst of writes a
+ * store may still do background work.
+ */
+function partOf(name: string): 'reads' | 'one writer' | 'many writers' {
+  if (name.startsWith('get')) return 'reads'
+  return name.endsWith('-1') ? 'one writer' : 'many writers'
 }
 
 async function runRound(options: SuiteOptions, name: string, round: number, results: Measurement[]): Promise<void> {
@@ -114,27 +129,42 @@ async function measureLoads(
   if (names.length === 0 && transactions.length === 0) return
   const callers = Object.entries(await cluster.callers()).filter(([engine]) => engines.includes(engine))
   await callers[0]?.[1].request('load', { records })
-  for (const name of names) {
-    for (const [engine, caller] of rotated(callers, round)) {
-      if (name === 'add-64' && engine === 'etcd') continue
-      const before = await cluster.spent?.()
-      const measured = await caller.request('measure', { name, round, seconds, records })
-      // Only with callers at the leader: elsewhere, a follower's time is also theirs.
-      const isAtLeader = engine === 'harmonydb' && name.startsWith('put')
-      const found = isAtLeader && before && { followerToLeader: shareOf(before, await cluster.spent!()) }
-      add({ case: name, engine, measured: { ...measured, ...(found && { found }) } })
-    }
-  }
   const inSpaces = transactions.length === 0 ? undefined : callers.find(([engine]) => engine === spacesEngine)?.[1]
   await inSpaces?.request('load', { records, engine: spacesEngine })
   const increments = { all: 0, inSpaces: 0 }
-  for (const name of transactions) {
-    for (const [engine, caller] of rotated(callers, round)) {
-      const measured = await caller.request('transact', { name, engine, round, seconds, records })
-      increments[engine === spacesEngine ? 'inSpaces' : 'all'] += measured.increments
-      add({ case: threeOf(name), engine, measured })
+
+  /** Runs each case with each engine. */
+  async function pass(order: typeof callers, turn: Turn): Promise<Measurement[]> {
+    const results: Measurement[] = []
+    for (const name of names) {
+      for (const [engine, caller] of order) {
+        if (name === 'add-64' && engine === 'etcd') continue
+        const before = await cluster.spent?.()
+        const measured = await caller.request('measure', { name, ...turn })
+        // Only with callers at the leader: elsewhere, a follower's time is also theirs.
+        const isAtLeader = engine === 'harmonydb' && name.startsWith('put')
+        const found = isAtLeader && before && { followerToLeader: shareOf(before, await cluster.spent!()) }
+        results.push({ case: name, engine, measured: { ...measured, ...(found && { found }) } })
+      }
     }
+    for (const name of transactions) {
+      for (const [engine, caller] of order) {
+        const measured = await caller.request('transact', { name, engine, ...turn })
+        increments[engine === spacesEngine ? 'inSpaces' : 'all'] += measured.increments
+        results.push({ case: threeOf(name), engine, measured })
+      }
+    }
+    return results
   }
+
+  let seed = round * 1000
+  const turnOf = (warmsUp: boolean): Turn => ({ records, seconds, seed: seed++, warmsUp })
+  // The engines share the nodes, so only the first is quite cold. That is the same in each round.
+  const cold = await pass(callers, turnOf(false))
+  for (const one of cold) add({ ...one, case: `${one.case}-cold` })
+  const passesBeforeWarm = Math.ceil(warmUpTurns / Math.max(1, cold.length))
+  for (let done = 1; done < passesBeforeWarm; done++) await pass(callers, turnOf(false))
+  for (const one of await pass(rotated(callers, round), turnOf(true))) add({ ...one, case: `${one.case}-warm` })
   if (transactions.length > 0) await callers[0]![1].request('checkSum', { records, increments: increments.all })
   await inSpaces?.request('checkSum', { records, increments: increments.inSpaces, engine: spacesEngine })
 }

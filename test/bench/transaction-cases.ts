@@ -94,11 +94,12 @@ export async function measureTransactions(
   records: Records,
   seed: number,
   seconds: number,
+  warmsUp = true,
 ): Promise<TransactionsMeasured> {
   if (transact === undefined) throw new Error('this engine has no transactions')
   const counting = countingWork(name, records, transact, seed)
   const waitedBefore = lockWaits?.()
-  const measured = await measure(counting.work, transactionCases[name].callers, seconds)
+  const measured = await measure(counting.work, transactionCases[name].callers, seconds, warmsUp)
   const waited = lockWaits?.()
   return {
     ...measured,

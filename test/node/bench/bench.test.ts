@@ -133,6 +133,18 @@ test('transactions: optimistic and locking, with the numbers of retries and wait
   expect(alone!.retriesPerOp).toBe(0)
 })
 
+test.each([
+  ['replication', ['get-1', 'put-1']],
+  ['transactions', ['three-increment-1']],
+])('%s: each case on three nodes, cold and warm', async (suite, names) => {
+  const chosen = ['--cases', names.join(','), '--engine', 'harmonydb', '--module', built.index]
+  const { status, out, err } = await bench(suite, '--json', ...tiny, ...chosen)
+  expect(status, err).toBe(0)
+  const lines = parsed(out)
+  expect(lines.map(line => line.case)).toEqual(names.flatMap(name => [`${name}-cold`, `${name}-warm`]))
+  for (const line of lines) expect(line.opsPerSecond).toBeGreaterThan(0)
+})
+
 test('guests: the same callers without guests and with them', async () => {
   const few = ['--records', '100', '--rounds', '1', '--seconds', '0.1']
   const { status, out, err } = await bench('guests', '--json', ...few)
