@@ -13,6 +13,7 @@
  * PORT4  Bytes passed to a port belong to the port until the call completes: the caller must not
  *       change them. Bytes that a port returns belong to the receiver.
  */
+import type { Zlib } from './base/compression/zlib.ts'
 import type { Encryption } from './base/encryption.ts'
 import type { HarmonyError } from './base/errors.ts'
 import type { ClusterId, PeerId } from './base/ids.ts'
@@ -491,6 +492,8 @@ export interface Platform {
   readonly foundingLock: FoundingLock | undefined
   /** Default: everything runs in JavaScript, with the same results. */
   readonly webAssembly?: WebAssemblyHost | undefined
+  /** For messages on links. Default: JavaScript, whose bytes differ but have the same format. */
+  readonly zlib?: Zlib | undefined
   /**
    * Names what fails as one with this peer, as the tabs of a browser profile do. Default: the peer
    * fails alone.

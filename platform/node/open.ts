@@ -81,6 +81,7 @@ import { createNostrRendezvous } from './signaling/nostr.ts'
 import { openDirectory } from './storage/directory.ts'
 import { directorySuffix, recordName } from './storage/name-file.ts'
 import { openFileSpool } from './storage/spool.ts'
+import { nodeZlib } from './zlib.ts'
 
 /**
  * Opens a database, and creates it if it does not exist. In a browser, all tabs of your origin
@@ -353,6 +354,7 @@ const platformWith = (transport: Transport): Platform => ({
   transport,
   foundingLock: undefined,
   webAssembly: nodeWebAssembly,
+  zlib: nodeZlib,
 })
 
 const checkServer: CheckServer = async url => (await import('./signaling/check.ts')).checkServer(url)

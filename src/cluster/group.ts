@@ -474,6 +474,7 @@ export class Group {
       sendPiece: (to, piece) => links.send(to, { type: 'snapshotPiece', group, piece }),
       bulkBytesFrom: peer => host.witness?.arrivalsFrom(peer) ?? links.bulkBytesFrom(peer),
       marginMs: peer => (this.isWitness(peer) ? 2 * silenceMsMax : marginMs(links, peer)),
+      shortestMs: peer => links.qualityOf(peer)?.shortestMs,
       tickMs: host.timing.tickMs,
       onReplaced: () => this.clients.started(),
       onInstalled: () => this.onInstalled(replica),

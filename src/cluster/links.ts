@@ -227,6 +227,8 @@ export class Links {
     if (parts !== undefined) return parts.every(part => this.send(to, part))
     const packed = distance && this.packedLink(to)?.pack(message, plain, distance)
     const bytes = packed === undefined ? plain : encodePeerMessage(this.host.cluster(), packed)
+    // Pings that wait behind the compression would keep a fast link far for the whole snapshot.
+    if (packed?.type === 'packedPiece') this.mesh.measure?.(to)
     // By its plain size, so that no delta overtakes its base.
     if (plain.length > consensusBytesMax || isBulk(message)) return this.bulk.send(to, bytes)
     return this.mesh.send(to, 'consensus', bytes) !== 'unlinked'
@@ -258,6 +260,7 @@ export class Links {
     former?.close()
     const link = new PackedLink({
       ...{ ...packing, peer, cluster, recent },
+      zlib: host.platform.zlib,
       send: message => this.mesh?.send(peer, 'consensus', encodePeerMessage(cluster, message)),
       deliver: message => cluster === host.cluster() && host.onMessage(peer, message),
       onDropped: () => packing.onDropped(peer),

@@ -272,6 +272,11 @@ export class Link {
     if (clock.now() >= this.pingDueMs) this.ping()
   }
 
+  /** Not into silence: a burst of pings would count as many that went unanswered (PULSE2). */
+  measure(): void {
+    if (this.isLinked && !this.pulse.isWaiting) this.ping()
+  }
+
   private ping(): number {
     const number = this.pulse.ping(this.host.clock.now())
     // The flush after this also feeds the bulk lane if the host failed to report a drain.

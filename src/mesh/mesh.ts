@@ -200,6 +200,10 @@ class RunningMesh implements Mesh, LinkHost {
     return this.remotes.get(peer)?.link?.quality
   }
 
+  measure(peer: PeerId): void {
+    this.remotes.get(peer)?.link?.measure()
+  }
+
   featuresOf(peer: PeerId): number {
     return this.remotes.get(peer)?.link?.features ?? 0
   }

@@ -56,6 +56,11 @@ export class Pulse {
     return this.roundTripMs + 4 * this.varianceMs
   }
 
+  /** Nothing has arrived since the last ping. */
+  get isWaiting(): boolean {
+    return this.unanswered > 0
+  }
+
   /** PULSE1 */
   guess(roundTripMs: number): void {
     this.roundTripMs = Math.min(roundTripMs, roundTripMsMax)

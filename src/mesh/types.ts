@@ -230,6 +230,8 @@ export interface Mesh {
   reach(): readonly Reach[]
   /** Undefined without a link. */
   qualityOf(peer: PeerId): LinkQuality | undefined
+  /** Takes a sample of the round trip now, because this side is about to be idle. */
+  measure?(peer: PeerId): void
   /** The bits of `linkFeatures` that both ends have; 0 without a link. */
   featuresOf(peer: PeerId): number
   /** The peer announces itself where members meet, whether it can be linked or not. */

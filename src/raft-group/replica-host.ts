@@ -35,6 +35,8 @@ export interface ReplicaHost {
   bulkBytesFrom(peer: PeerId): number
   /** A live peer answers within this time; 0 without a link. */
   marginMs(peer: PeerId): number
+  /** The round trip to this peer without load. Undefined or 0: it was not measured. */
+  shortestMs?(peer: PeerId): number | undefined
   /** The time between two calls of `tick`. */
   readonly tickMs: number
   /** The state is that of a snapshot now. Called before any read can see it. */

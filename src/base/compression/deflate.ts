@@ -7,6 +7,7 @@
  */
 import { deflateSync, Inflate } from 'fflate/browser'
 import { ByteReader, ByteWriter } from '../byte-codec.ts'
+import type { Zlib } from './zlib.ts'
 
 /** Setting up the compressor takes longer than sending fewer bytes does. */
 export const compressedBytesMin = 1024
@@ -14,19 +15,21 @@ const blockBytes = 256 * 1024
 /** DEFLATE expands up to 1,032 times, so a step overshoots a limit by at most 4 MiB. */
 const stepBytes = 4096
 const samples = 1024
+const level = 4
 
-export function compress(bytes: Uint8Array): Uint8Array {
+export function compress(bytes: Uint8Array, zlib?: Zlib): Uint8Array {
   const writer = new ByteWriter().varint(bytes.length)
   for (let at = 0; at < bytes.length; at += blockBytes) {
     const block = bytes.subarray(at, at + blockBytes)
-    const deflated = block.length < compressedBytesMin || looksRandom(block) ? block : deflateSync(block, { level: 4 })
+    const isSkipped = block.length < compressedBytesMin || looksRandom(block)
+    const deflated = isSkipped ? block : (zlib?.deflate(block, level) ?? deflateSync(block, { level }))
     writer.bytes(deflated.length < block.length ? deflated : block)
   }
   return writer.finish()
 }
 
 /** Total. Undefined if the input is malformed, or stands for more than `bytesMax`. */
-export function expand(compressed: Uint8Array, bytesMax: number): Uint8Array | undefined {
+export function expand(compressed: Uint8Array, bytesMax: number, zlib?: Zlib): Uint8Array | undefined {
   const reader = new ByteReader(compressed)
   const length = reader.varint()
   if (length > bytesMax || length > 1032 * reader.remaining) return undefined
@@ -35,12 +38,18 @@ export function expand(compressed: Uint8Array, bytesMax: number): Uint8Array | u
     const target = bytes.subarray(at, at + blockBytes)
     const block = reader.bytes(target.length)
     if (block.length === target.length) target.set(block)
-    else if (!inflateInto(target, block)) return undefined
+    else if (!inflateInto(target, block, zlib)) return undefined
   }
   return reader.done() ? bytes : undefined
 }
 
-function inflateInto(target: Uint8Array, deflated: Uint8Array): boolean {
+/** zlib is stricter than fflate. What it refuses goes to fflate, so that all platforms agree. */
+function inflateInto(target: Uint8Array, deflated: Uint8Array, zlib: Zlib | undefined): boolean {
+  const content = zlib?.inflate(deflated, target.length)
+  if (content !== undefined) {
+    target.set(content)
+    return content.length === target.length
+  }
   let filled = 0
   const inflate = new Inflate(part => {
     // This throws at the first step past the end.

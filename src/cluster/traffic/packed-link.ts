@@ -13,6 +13,7 @@
 
 import { crc32c } from '../../base/checksum.ts'
 import { RowDecoder, RowEncoder } from '../../base/compression/rows.ts'
+import type { Zlib } from '../../base/compression/zlib.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, GroupId, PeerId } from '../../base/ids.ts'
 import { keyText } from '../../base/key-map.ts'
@@ -36,6 +37,7 @@ export interface PackedLinkHost {
   readonly peer: PeerId
   readonly cluster: ClusterId
   readonly recent: RecentValues
+  readonly zlib?: Zlib | undefined
   engineOf(group: GroupId): Pick<GroupEngine, 'read' | 'peek' | 'applied'> | undefined
   send(message: PackingMessage): void
   deliver(message: PeerMessage): void
@@ -65,8 +67,9 @@ export class PackedLink {
 
   /** @param bytes The encoded message. Undefined: it travels as it is. */
   pack(message: PeerMessage, bytes: Uint8Array, distance: Distance): PackingMessage | undefined {
+    const { zlib } = this.host
     if (message.type === 'snapshotPiece' && distance === 'far')
-      return { type: 'packedPiece', group: message.group, data: packPiece(message.piece, new RowEncoder()) }
+      return { type: 'packedPiece', group: message.group, data: packPiece(message.piece, new RowEncoder(), zlib) }
     if (!carriesWrites(message)) return undefined
     const writes = writesOf(message)
     const puts = longPuts(writes)
@@ -74,7 +77,7 @@ export class PackedLink {
     const inMessage = new Set(puts.map(({ key }) => keyText(key)))
     const isThere = (key: string): boolean => !inMessage.has(key) && !this.other.lacks.has(key)
     const parts = writes.flatMap(partsIn).filter(({ key }) => isThere(keyText(key)))
-    const data = pack(bytes, [...parts, ...this.formerValues(message, puts)])
+    const data = pack(bytes, [...parts, ...this.formerValues(message, puts)], zlib)
     // A smaller delta of these would overtake them, and miss its base, at each attempt.
     const isOvertaken = message.type === 'forward' && bytes.length > consensusBytesMax
     this.remember(puts, isOvertaken ? '' : this.host.peer)
@@ -106,7 +109,7 @@ export class PackedLink {
       case 'packed':
         return this.unpack(message.group, message.data)
       case 'packedPiece': {
-        const piece = unpackPiece(message.data, new RowDecoder())
+        const piece = unpackPiece(message.data, new RowDecoder(), host.zlib)
         return piece ? host.deliver({ type: 'snapshotPiece', group: message.group, piece }) : this.malformed()
       }
       case 'missed':
@@ -136,8 +139,8 @@ export class PackedLink {
   }
 
   private unpack(group: GroupId, data: Uint8Array): void {
-    const { recent, engineOf } = this.host
-    const opened = openPacked(data)
+    const { recent, engineOf, zlib } = this.host
+    const opened = openPacked(data, zlib)
     const engine = engineOf(group)
     if (opened === undefined) return this.malformed()
     const { names } = opened

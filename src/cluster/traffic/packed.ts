@@ -12,6 +12,7 @@ import { concatAll } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { compress, expand } from '../../base/compression/deflate.ts'
 import { applyDelta, encodeDelta } from '../../base/compression/delta.ts'
+import type { Zlib } from '../../base/compression/zlib.ts'
 
 /** Above the largest entry, and the largest message of a link. */
 export const unpackedBytesMax = 33 * 1024 * 1024
@@ -39,7 +40,7 @@ export const nameOf = ({ key, value }: Base): BaseName => ({ key, length: value.
 export const dictionaryOf = (values: readonly Uint8Array[]): Uint8Array =>
   values.length === 1 ? values[0]! : concatAll(values)
 
-export function pack(bytes: Uint8Array, offered: readonly Base[]): Uint8Array {
+export function pack(bytes: Uint8Array, offered: readonly Base[], zlib?: Zlib): Uint8Array {
   let left = unpackedBytesMax
   const bases = offered.slice(0, basesMax).filter(({ value }) => {
     left -= value.length
@@ -49,12 +50,12 @@ export function pack(bytes: Uint8Array, offered: readonly Base[]): Uint8Array {
   for (const { key, length, crc } of bases.map(nameOf)) writer.bytes(key).varint(length).u32(crc)
   writer.raw(encodeDelta(dictionaryOf(bases.map(({ value }) => value)), bytes))
   // Bases that save nothing would only cost the receiver its reads.
-  return bases.length > 0 && writer.length > bytes.length ? pack(bytes, []) : compress(writer.peek())
+  return bases.length > 0 && writer.length > bytes.length ? pack(bytes, [], zlib) : compress(writer.peek(), zlib)
 }
 
 /** Total, as is `unpack`. */
-export function openPacked(packed: Uint8Array): Opened | undefined {
-  const reader = new ByteReader(expand(packed, unpackedBytesMax) ?? new Uint8Array(0))
+export function openPacked(packed: Uint8Array, zlib?: Zlib): Opened | undefined {
+  const reader = new ByteReader(expand(packed, unpackedBytesMax, zlib) ?? new Uint8Array(0))
   const count = reader.count(6)
   if (count > basesMax) return undefined
   const read = (): BaseName => ({ key: reader.bytes(0xf000), length: reader.varint(), crc: reader.u32() })

@@ -32,7 +32,9 @@ export function newParts(ops: readonly WriteOp[], former: readonly Uint8Array[])
   })
   const all = parts.map(({ bytes }) => bytes)
   const some = all.filter((_, at) => at % Math.ceil(all.length / samples) === 0)
-  return totalLength(all) * totalLength(some.map(compress)) > stagedBytesMin * totalLength(some) ? parts : []
+  return totalLength(all) * totalLength(some.map(one => compress(one))) > stagedBytesMin * totalLength(some)
+    ? parts
+    : []
 }
 
 export interface UploadPlan {

@@ -49,6 +49,7 @@ export class SnapshotExchange {
         return { base: raft.baseAt(applied), note: machine.note(cluster) }
       },
       writing: () => raft.commit < raft.status().lastIndex,
+      shortestMs: peer => host.shortestMs?.(peer) ?? 0,
       reaches: base => base.index + 1 >= raft.status().firstIndex,
       // While nothing can be committed, perhaps because the receivers have the majority, a newer
       // snapshot would be the same.

@@ -24,7 +24,7 @@ import { crc32c } from '../../base/checksum.ts'
 import { type Cipher, placeBytes, sealed } from '../../base/encryption.ts'
 import { HarmonyError } from '../../base/errors.ts'
 import type { ClusterId, GroupId, PeerId } from '../../base/ids.ts'
-import type { Clock, Completion, Directory, LogFile } from '../../platform.ts'
+import type { Clock, Completion, Directory, Done, LogFile } from '../../platform.ts'
 import type { LogBase } from '../../raft/types.ts'
 import type { Change } from '../../storage/engine.ts'
 import { decodeNote, type Note } from '../state-machine/apply-note.ts'
@@ -212,7 +212,7 @@ export class SnapshotSink {
       const crc = cipher === undefined ? piece.crc : crc32c(rowsStored)
       file.append(new ByteWriter(headBytes).u32(rowsStored.length).u32(crc).finish())
       file.append(rowsStored)
-      file.sync(error => {
+      whenWritten(file, error => {
         if (session !== this.session) return
         if (error !== undefined) return host.onFatal(error)
         this.bytes += piece.rows.length
@@ -352,6 +352,12 @@ export class SnapshotSink {
     })
   }
 }
+
+/**
+ * No later process reads the file, so it need not survive a crash. A sync is left for files that
+ * would hold the bytes in memory until then, and to learn why an append has failed.
+ */
+const whenWritten = (file: LogFile, done: Done): void => (file.isWritten === true ? done(undefined) : file.sync(done))
 
 const unreadable = () =>
   ({

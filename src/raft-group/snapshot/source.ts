@@ -7,8 +7,13 @@
  *
  * While clients write, sending a snapshot over a fast connection takes at most half of the time:
  * after each piece, the source waits once more for as long as the piece and the next request took.
- * Writes then keep more than half of their rate even if the processors are busy. While other pieces
- * are on their way, the connection sets the pace, and the source does not wait.
+ * Writes then keep more than half of their rate even if the processors are busy. Such a connection
+ * then carries one piece at a time, whatever the receiver asks for, because the load prolongs the
+ * round trip by which it chooses its window. A slow connection sets the pace itself.
+ *
+ * Sending a piece blocks the thread while it is compressed. After a slow one the source rests, so
+ * that heartbeats are not held up. While clients write, it rests twice as long as the piece took,
+ * because carrying the piece over the connection takes processor time, too.
  */
 import { crc32c } from '../../base/checksum.ts'
 import type { HarmonyError } from '../../base/errors.ts'
@@ -45,6 +50,8 @@ export interface SnapshotSourceHost {
   overdue(base: LogBase, times: number): boolean
   /** Clients are waiting for their writes. */
   writing(): boolean
+  /** The round trip to this peer without load; 0 if it is unknown. */
+  shortestMs(peer: PeerId): number
   /** The log still has the entries after this one. */
   reaches(base: LogBase): boolean
   send(to: PeerId, piece: SnapshotPiece): void
@@ -69,7 +76,7 @@ interface Transfer {
   /** Where the pieces on their way end, oldest first. */
   readonly ends: Uint8Array[]
   /** `over`: the last piece was sent. */
-  step: 'idle' | 'reading' | 'over'
+  step: 'idle' | 'reading' | 'resting' | 'over'
   cancelPause: Cancel | undefined
 }
 
@@ -80,6 +87,10 @@ interface Transfer {
 const heldMs = 15_000
 const timesMax = 16
 const breatherMsMax = 100
+/** A piece that takes this long to send is slow, and the rest after it is no shorter. */
+const restMsMin = 10
+/** Without load, a receiver with a shorter round trip asks for one piece at a time. */
+const fastRoundTripMs = 25
 
 export class SnapshotSource {
   private readonly host: SnapshotSourceHost
@@ -183,17 +194,19 @@ export class SnapshotSource {
 
   private continueTransfer(held: Held, to: PeerId, { after, window }: SnapshotAsk): void {
     const { clock } = this.host
-    const pieces = window?.pieces ?? 1
+    const isWriting = this.host.writing()
+    const shortestMs = this.host.shortestMs(to)
+    const isFast = shortestMs > 0 && shortestMs < fastRoundTripMs
+    const pieces = isWriting && isFast ? 1 : (window?.pieces ?? 1)
     const known = window?.continues === true ? this.transfers.get(to) : undefined
     const written = 1 + (known?.ends.findIndex(end => isSamePlace(end, after)) ?? -1)
     const transfer = known !== undefined && written > 0 ? known : this.begin(to, after, pieces)
     transfer.ends.splice(0, written)
     transfer.pieces = pieces
     held.usedMs = clock.now()
-    if (!this.host.writing() || transfer.ends.length > 0 || transfer.step !== 'idle') return this.fill(held, transfer)
-    transfer.cancelPause = clock.after(Math.min(breatherMsMax, clock.now() - this.gaveMs), () =>
-      this.fill(held, transfer),
-    )
+    const isBetween = transfer.ends.length === 0 && (transfer.step === 'idle' || transfer.step === 'resting')
+    if (isWriting && isBetween) this.rest(held, transfer, clock.now() - this.gaveMs)
+    else this.fill(held, transfer)
   }
 
   /**
@@ -205,6 +218,15 @@ export class SnapshotSource {
   private unreadable({ base }: Held, error: HarmonyError): void {
     this.release()
     if (error.code === 'CORRUPT' && base.configuration.voters.length > 2) this.host.onFatal(error)
+  }
+
+  private rest(held: Held, transfer: Transfer, ms: number): void {
+    transfer.step = 'resting'
+    transfer.cancelPause?.()
+    transfer.cancelPause = this.host.clock.after(Math.min(breatherMsMax, ms), () => {
+      transfer.step = 'idle'
+      this.fill(held, transfer)
+    })
   }
 
   /** Sends pieces until the receiver's window is full. */
@@ -221,7 +243,9 @@ export class SnapshotSource {
       transfer.next = end
       transfer.ends.push(end)
       this.host.send(to, piece)
-      this.fill(held, transfer)
+      const tookMs = clock.now() - this.gaveMs
+      if (piece.last || tookMs < restMsMin) this.fill(held, transfer)
+      else this.rest(held, transfer, this.host.writing() ? 2 * tookMs : restMsMin)
     }
     const noteFrom = noteBytesBefore(after)
     const note = noteFrom === undefined ? undefined : held.note.subarray(noteFrom, noteFrom + pieceBytesMax)

@@ -253,3 +253,20 @@ describe('on narrow lines', () => {
     expect(sentBy(server)).toBeLessThan(1.05 * count * value.length)
   })
 })
+
+it('a link that was slow only at first does not compress the whole snapshot', async () => {
+  const cluster = simulate(5)
+  const [server, late] = [cluster.peer('server', { checkpointBytes: 400_000 }), cluster.peer('late')]
+  await server.open()
+  await server.join({ role: 'server' })
+  const [count, value] = [50, new Uint8Array(100_000)]
+  for (let n = 0; n < count; n++) await cluster.run(server.db.put(['blank', n], value))
+  cluster.shape('late', { roundTripMs: 20 })
+  await late.open()
+  const joining = late.enter({ bootstrap: false })
+  while (!late.db.status().log.receivedBytes && cluster.nowMs < 200_000) await cluster.advance(1)
+  expect(sentBy(server)).toBeLessThan(value.length)
+  cluster.shape('late', { roundTripMs: 0 })
+  await cluster.run(joining)
+  expect(sentBy(server)).toBeGreaterThan((count * value.length) / 2)
+})

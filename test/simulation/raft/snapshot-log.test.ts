@@ -36,6 +36,8 @@ function watched(directory: Directory, synced: () => void): Directory {
   const watch = (file: LogFile): LogFile =>
     new Proxy(file, {
       get: (target, name) => {
+        // As in IndexedDB, so that each piece is followed by a sync.
+        if (name === 'isWritten') return undefined
         if (name === 'sync') {
           const sync: LogFile['sync'] = done =>
             target.sync(error => {

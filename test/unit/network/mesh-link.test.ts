@@ -273,6 +273,18 @@ describe('handshake on a link', () => {
   })
 })
 
+it('takes one extra sample of the round trip, and no more while the other side is silent', () => {
+  const { world, a } = bench()
+  world.run(1)
+  a.endpoint.other = undefined
+  const before = a.endpoint.sent.length
+  for (let i = 0; i < 8; i++) {
+    a.link.measure()
+    world.run(1)
+  }
+  expect(a.endpoint.sent.length - before).toBe(1)
+})
+
 describe('hostile input', () => {
   it.each<[string, Lane, Uint8Array]>([
     ['garbage', 'consensus', patterned(100)],

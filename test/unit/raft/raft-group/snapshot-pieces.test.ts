@@ -2,11 +2,13 @@
  * Transfer of a snapshot: the pieces from its source are bounded, and its sink ends up with the
  * same data.
  */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { World } from '../../../../platform/simulation/world.ts'
 import { ByteWriter } from '../../../../src/base/byte-codec.ts'
 import { crc32c } from '../../../../src/base/checksum.ts'
+import { HarmonyError } from '../../../../src/base/errors.ts'
 import { clusterId, groupId, index, type PeerId, peerId, term, timestamp } from '../../../../src/base/ids.ts'
+import type { LogFile } from '../../../../src/platform.ts'
 import { type ReceivedSnapshot, SnapshotSink } from '../../../../src/raft-group/snapshot/sink.ts'
 import { SnapshotSource } from '../../../../src/raft-group/snapshot/source.ts'
 import {
@@ -94,6 +96,7 @@ function travel(noteBytes: number, rows: number): Sent {
     random: () => 9,
     describe: () => ({ base: { index: index(7), term: term(1), configuration: configurationOf([1]) }, note }),
     writing: () => false,
+    shortestMs: () => 0,
     reaches: () => true,
     overdue: () => false,
     send: (_, piece) => {
@@ -259,17 +262,27 @@ function sourceOf(world: World, rows = 50) {
     index(7),
     () => {},
   )
-  const state = { logs: 0, number: 8, writing: false }
+  const state = { logs: 0, number: 8, writing: false, shortestMs: 0, pieceMs: 0 }
+  let blockedMs = 0
   const source: SnapshotSource = new SnapshotSource({
     engine,
-    clock,
+    clock: {
+      now: () => clock.now() + blockedMs,
+      wall: () => clock.wall(),
+      after: (delayMs, run) => clock.after(delayMs, run),
+      soon: run => clock.soon(run),
+    },
+    shortestMs: () => state.shortestMs,
     pieceBytesMax,
     random: () => ++state.number,
     describe: () => ({ base: at, note: noteOf(100) }),
     writing: () => state.writing,
     reaches: () => true,
     overdue: (_, times) => state.logs > times,
-    send: (_, piece) => sent.push(piece),
+    send: (_, piece) => {
+      blockedMs += state.pieceMs
+      sent.push(piece)
+    },
     onFatal: error => {
       throw error
     },
@@ -331,7 +344,11 @@ describe('a snapshot on a far line', () => {
       const pieces = sent.splice(0)
       const breaks = counts.push(pieces.length) === how.linkBreaksIn
       for (const piece of pieces.slice(0, breaks ? 1 : undefined)) sink.arrived(piece)
-      if (breaks) sink.linked(here)
+      if (breaks) {
+        // The request that followed that piece is lost, too.
+        asks.length = 0
+        sink.linked(here)
+      }
       world.run(50)
     }
     return counts
@@ -354,6 +371,101 @@ describe('a snapshot on a far line', () => {
     const counts = turns({ linkBreaksIn: 2 })
     expect(counts).not.toContain(0)
     expect(sum(counts)).toBe(released().length + 3)
+  })
+})
+
+describe('a source that is asked for eight pieces', () => {
+  function asked(given: Partial<ReturnType<typeof sourceOf>['state']>) {
+    const world = new World(3)
+    const { source, sent, state } = sourceOf(world, 200)
+    source.asked(there, { snapshot: 0, after: undefined })
+    const { snapshot } = sent.pop()!
+    Object.assign(state, given)
+    source.asked(there, { snapshot, after: Uint8Array.of(1, 0), window: { pieces: 8, continues: false } })
+    return { world, source, sent }
+  }
+
+  it('sends quick ones at once', () => {
+    expect(asked({ pieceMs: 9 }).sent).toHaveLength(8)
+  })
+
+  it.each([
+    { writing: false, restMs: 10 },
+    { writing: true, restMs: 60 },
+  ])('rests for $restMs ms after each slow one (writing: $writing)', ({ writing, restMs }) => {
+    const { world, sent } = asked({ pieceMs: 30, writing })
+    world.runUntil(() => sent.length > 0, 1000)
+    for (let count = 1; count < 8; count++) {
+      world.run(restMs - 1)
+      expect(sent).toHaveLength(count)
+      world.runUntil(() => sent.length > count, 5)
+    }
+    world.run(1000)
+    expect(sent).toHaveLength(8)
+  })
+
+  it('sends no more if it is stopped while it rests', () => {
+    const { world, source, sent } = asked({ pieceMs: 30 })
+    source.stop()
+    world.run(1000)
+    expect(sent).toHaveLength(1)
+  })
+
+  it.each([
+    { writing: true, shortestMs: 1, pieces: 1 },
+    { writing: false, shortestMs: 1, pieces: 8 },
+    { writing: true, shortestMs: 100, pieces: 8 },
+    { writing: true, shortestMs: 0, pieces: 8 },
+  ])('sends $pieces at a round trip of $shortestMs ms (writing: $writing)', ({ pieces, ...state }) => {
+    const { world, sent } = asked(state)
+    world.run(1000)
+    expect(sent).toHaveLength(pieces)
+  })
+})
+
+describe('an arriving piece', () => {
+  /** The sink has written a first piece to `file`. `next` passes it the second one. */
+  function begun() {
+    const world = new World(3)
+    const { directory } = world.process('p')
+    const openLog = directory.openLog.bind(directory)
+    const files: LogFile[] = []
+    vi.spyOn(directory, 'openLog').mockImplementation((name, done) =>
+      openLog(name, opened => {
+        if (opened.ok) files.push(opened.value)
+        done(opened)
+      }),
+    )
+    const { sink, asks } = sinkOf(world)
+    sink.needed()
+    sink.arrived(pieceWith(rowsOf(1), { last: false }))
+    world.runUntil(() => asks.length === 2, 1000)
+    const next = (): void =>
+      sink.arrived(pieceWith(rowsOf(2), { after: Uint8Array.of(1), note: undefined, last: false }))
+    return { world, file: files[0]!, asks, next }
+  }
+
+  it('is not synced if the file has taken it', () => {
+    const { file, asks, next } = begun()
+    const sync = vi.spyOn(file, 'sync')
+    next()
+    expect(asks).toHaveLength(3)
+    expect(sync).not.toHaveBeenCalled()
+  })
+
+  it('is synced before the next request if the file only holds it in memory', () => {
+    const { world, file, asks, next } = begun()
+    vi.spyOn(file, 'isWritten', 'get').mockReturnValue(false)
+    next()
+    expect(asks).toHaveLength(2)
+    expect(world.runUntil(() => asks.length === 3, 1000)).toBe(true)
+  })
+
+  it('is fatal if there was no space for it', () => {
+    const { file, next } = begun()
+    vi.spyOn(file, 'isWritten', 'get').mockReturnValue(false)
+    vi.spyOn(file, 'sync').mockImplementation(done => done(new HarmonyError('QUOTA', 'no space')))
+    expect(next).toThrow('no space')
   })
 })
 
