@@ -73,6 +73,11 @@ export class LostConflicts {
     return this.neededMs
   }
 
+  /** The call has waited for something that the next attempt will not need. */
+  leaveOut(waitedMs: number): void {
+    this.lastMs += waitedMs
+  }
+
   /**
    * Whether conflicts have taken half of a call's retries, or of its time. A large write then gets
    * the lower limit: it may lose for ever, and apps fall back to batches only on TOO_LARGE.

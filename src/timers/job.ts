@@ -46,10 +46,10 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: 
   const stopRows = rowsOf(stops)
   const key = timerRow(timer.id)
   // The stage of the latest attempt. Earlier ones may still run.
-  let attempt = { stage: 'reading' as 'reading' | 'running' | 'thrown' | 'committing' }
+  let attempt = { stage: 'reading' as 'reading' | 'running' | 'thrown' | 'committing', thrown: undefined as unknown }
   try {
     return await db.transaction(async (tx): Promise<Outcome> => {
-      attempt = { stage: 'reading' }
+      attempt = { stage: 'reading', thrown: undefined }
       const own = attempt
       const bytes = tx as CoreTransaction
       bytes.reads.afterWait = turns?.take
@@ -73,6 +73,7 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: 
       } catch (error) {
         // After the end of the transaction, each of its calls throws.
         if (!isHarmonyError(bytes.end, 'TIMEOUT')) own.stage = 'thrown'
+        own.thrown = error
         throw error
       }
       own.stage = 'committing'
@@ -81,7 +82,9 @@ export async function tryJob(host: JobHost, timer: Listed, job: AnyJob, turns?: 
   } catch (error) {
     const { stage } = attempt
     const isOfDatabase = isHarmonyError(error) && ofDatabase.includes(error.code) && !isOwnConflict(error)
-    if (isStopped() || stage === 'reading' || (stage === 'committing' && isOfDatabase)) return 'postponed'
+    // PRESUME1: what the job has thrown does not count if its state could not be confirmed.
+    const mayBeOurs = stage === 'committing' || (stage === 'thrown' && error !== attempt.thrown)
+    if (isStopped() || stage === 'reading' || (mayBeOurs && isOfDatabase)) return 'postponed'
     const cause = stage === 'running' && isHarmonyError(error, 'TIMEOUT') ? tooSlow() : error
     // Without a quorum this fails, too. So an outage uses up no tries.
     const tries = timer.tries + 1

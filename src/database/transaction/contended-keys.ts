@@ -6,16 +6,16 @@
  *
  * Turns only save work. Correctness never depends on them, because each commit is validated, and
  * other peers do not know them. So nothing waits long: a turn ends if its function takes more than
- * `turnMsMax`, and a transaction that has waited for `waitMsMax`, for example because of a slow
- * commit, commits without a turn. The round trips of a turn's first read and of its commit do not
- * count: on a far link, each is longer than a whole turn.
+ * `turnMsMax`. The round trips of its first read and of its commit do not count, because on a far
+ * link each is longer than that. A transaction commits without a turn if its queue has stood still
+ * for `stillMsMax`, for example behind a slow commit, or before its own time runs out.
  */
 import type { Clock } from '../../platform.ts'
 import { Deadlines, type Expiring } from './deadlines.ts'
 
 const turnMsMax = 50
-/** Long enough for a queue of commits on a far link: where most of it gives up, most lose again. */
-const waitMsMax = 5000
+/** A queue that moves is worth a longer wait: where most of it gives up, most lose again. */
+const stillMsMax = 1000
 /** Turns are given to those that can have them at once. After this time, nothing overtakes. */
 const overtakenMsMax = 20
 
@@ -37,6 +37,9 @@ export interface Turn extends Expiring {
 interface Waiting extends Expiring {
   readonly keys: readonly Touched[]
   readonly sinceMs: number
+  /** When a transaction before it last got a turn for one of its keys. */
+  movedMs: number
+  deadlineMs: number
   readonly go: (turn: Turn | undefined) => void
 }
 
@@ -85,24 +88,32 @@ export class ContendedKeys {
    * A turn for a commit that begins now. It lasts until `leave`. Undefined: it would have to wait.
    */
   takeNow(keys: readonly Touched[]): Turn | undefined {
-    return this.taken.allow(keys) ? this.given(keys) : undefined
+    return this.taken.allow(keys) ? this.given(keys, 'committing') : undefined
   }
 
   /**
    * Waits for a turn, in which the caller runs its function. Then it calls `keep`, and `leave` at
    * the end. Resolves to undefined if no turn came in time.
    */
-  take(keys: readonly Touched[], leftMs = waitMsMax): Promise<Turn | undefined> {
+  take(keys: readonly Touched[], leftMs = stillMsMax): Promise<Turn | undefined> {
     return new Promise(resolve => {
       const sinceMs = this.clock.now()
+      // A long wait leaves half of the time for attempts without a turn.
+      const waitMs = keys.some(({ isRange }) => isRange)
+        ? leftMs / 4
+        : Math.max(leftMs / 2, Math.min(stillMsMax, leftMs))
+      const dueMs = (movedMs: number): number => Math.min(sinceMs + waitMs, movedMs + stillMsMax)
       const waiting: Waiting = {
         keys,
         sinceMs,
-        deadlineMs: sinceMs + Math.min(waitMsMax, leftMs / (keys.some(({ isRange }) => isRange) ? 4 : 2)),
+        movedMs: sinceMs,
+        deadlineMs: dueMs(sinceMs),
         slot: undefined,
         go: resolve,
         isAwaited: true,
         expire: () => {
+          waiting.deadlineMs = dueMs(waiting.movedMs)
+          if (waiting.deadlineMs > this.clock.now()) return this.deadlines.add(waiting)
           this.waiting = this.waiting.filter(one => one !== waiting)
           resolve(undefined)
         },
@@ -119,7 +130,10 @@ export class ContendedKeys {
     turn.phase = 'suspended'
     this.deadlines.delete(turn)
     const resume = (): void => {
-      if (turn.phase === 'suspended') this.run(turn)
+      if (turn.phase !== 'suspended') return
+      turn.phase = 'running'
+      turn.deadlineMs = this.clock.now() + turnMsMax
+      this.deadlines.add(turn)
     }
     wait.then(resume, resume)
   }
@@ -155,16 +169,11 @@ export class ContendedKeys {
     })
   }
 
-  private given(keys: readonly Touched[]): Turn {
+  private given(keys: readonly Touched[], phase: 'running' | 'committing'): Turn {
     this.taken.add(keys)
-    const turn: Turn = { keys, phase: 'committing', deadlineMs: 0, slot: undefined, expire: () => this.leave(turn) }
+    const deadlineMs = this.clock.now() + turnMsMax
+    const turn: Turn = { keys, phase, deadlineMs, slot: undefined, expire: () => this.leave(turn) }
     return turn
-  }
-
-  private run(turn: Turn): void {
-    turn.phase = 'running'
-    turn.deadlineMs = this.clock.now() + turnMsMax
-    this.deadlines.add(turn)
   }
 
   /** Looks once for all transactions that end together, as those of one log entry do. */
@@ -179,17 +188,19 @@ export class ContendedKeys {
 
   private give(): void {
     if (this.waiting.length === 0) return
-    const overdueMs = this.clock.now() - overtakenMsMax
-    const reserved = new Uses()
+    const nowMs = this.clock.now()
+    const [reserved, moved] = [new Uses(), new Uses()]
     this.waiting = this.waiting.filter(one => {
       if (this.taken.allow(one.keys) && reserved.allow(one.keys)) {
-        const turn = this.given(one.keys)
+        const turn = this.given(one.keys, 'running')
+        moved.add(one.keys)
         this.deadlines.delete(one)
-        this.run(turn)
+        this.deadlines.add(turn)
         one.go(turn)
         return false
       }
-      if (one.sinceMs < overdueMs) reserved.add(one.keys)
+      if (!moved.allow(one.keys)) one.movedMs = nowMs
+      if (one.sinceMs < nowMs - overtakenMsMax) reserved.add(one.keys)
       return true
     })
   }

@@ -9,14 +9,15 @@
  * PRESUME1  Nothing that the function has concluded from a presumed state reaches the caller before
  *           that state is confirmed, by a commit that has checked all reads or by a read round. A
  *           function that only reads, throws or aborts therefore waits for the round afterwards.
- * PRESUME2  A round confirms the state if the same peer still leads in the same term. Then no other
- *           leader had committed anything when the state was taken. Otherwise the function runs
- *           again, so the last attempt presumes nothing.
+ * PRESUME2  A round confirms the state if the same peer still leads in the same term, or if nothing
+ *           has been written since. Otherwise the function runs again. The last attempt cannot, so
+ *           it presumes nothing.
  * PRESUME3  The round begins at once if the function waits for anything but memory. So a slow
  *           function does not depend on who leads, or on a majority, at its end.
  */
 
 import { HarmonyError } from '../../base/errors.ts'
+import { historyOf } from '../../core-ports/conflicts.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import type { CoreReadOptions, CoreSnapshot, Data } from '../../core-ports/ports.ts'
 import type { Cancel } from '../../platform.ts'
@@ -25,7 +26,7 @@ export class Presumption {
   private readonly core: Data
   private readonly attempt: { leftMs(): number }
   /** Undefined while no state is presumed. */
-  private leadership: string | undefined
+  private presumed: CoreSnapshot | undefined
   private round: Promise<void> | undefined
   private cancelRound: Cancel | undefined
   /** False once the function has read something that no commit checks. */
@@ -44,14 +45,15 @@ export class Presumption {
   }
 
   private taken(state: CoreSnapshot): CoreSnapshot {
-    this.leadership = state.leadership
+    if (state.leadership === undefined) return state
+    this.presumed = state
     // PRESUME3. If the round fails, those who need it report that.
-    if (this.isOpen) this.cancelRound = this.core.clock.after(0, () => this.confirm()?.catch(() => {}))
+    this.cancelRound = this.core.clock.after(0, () => this.confirm()?.catch(() => {}))
     return state
   }
 
   get isOpen(): boolean {
-    return this.leadership !== undefined
+    return this.presumed !== undefined
   }
 
   readUnchecked(): void {
@@ -69,21 +71,17 @@ export class Presumption {
    *   linearizable read.
    */
   confirm(): Promise<void> | undefined {
-    if (this.isOpen) this.round ??= this.runRound()
+    if (this.presumed !== undefined) this.round ??= this.runRound(this.presumed)
     return this.round
   }
 
-  private async runRound(): Promise<void> {
+  private async runRound(presumed: CoreSnapshot): Promise<void> {
     const { core } = this
     const timeoutMs = this.attempt.leftMs()
-    const { name, leadership } = await core.snapshot({
-      ...readDefaults,
-      timeoutMs,
-      isOfStore: true,
-      leadership: 'confirm',
-    })
-    core.release(name)
-    if (leadership === this.leadership) return
+    const newest = await core.snapshot({ ...readDefaults, timeoutMs, isOfStore: true, leadership: 'confirm' })
+    core.release(newest.name)
+    if (newest.leadership === presumed.leadership) return
+    if (newest.version === presumed.version && historyOf(newest.name) === historyOf(presumed.name)) return
     throw new HarmonyError('CONFLICT', 'the leader has changed while this transaction was reading; run it again', {
       retryable: true,
     })

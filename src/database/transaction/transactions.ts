@@ -229,6 +229,22 @@ export class Transactions {
     if (call.turn === undefined && !call.isSlow && !call.hasWaited) tx.giveWay()
   }
 
+  private async waitForTurn<T>(call: Call<T>, tx: CoreTransaction, leftMs: number): Promise<void> {
+    assert(call.turn === undefined, 'a transaction waits for a turn only without one')
+    const clock = timeoutClock(this.core.clock)
+    const [sinceMs, taking] = [clock.now(), this.contended.take(tx.touchedWithRanges, leftMs)]
+    try {
+      call.turn = await unlessAborted(taking, call.run.signal, false)
+    } catch (error) {
+      void taking.then(turn => turn && this.contended.leave(turn))
+      throw error
+    }
+    call.hadTurn = call.turn !== undefined
+    if (call.hadTurn) return
+    call.hasWaited = true
+    call.lost!.leaveOut(clock.now() - sinceMs)
+  }
+
   private leaveTurn<T>(call: Call<T>): void {
     if (call.turn === undefined) return
     this.contended.leave(call.turn)
@@ -268,11 +284,7 @@ export class Transactions {
     if (hadConflict && this.conflicts > rareConflicts && !tx.isAcross && waits) {
       // An attempt that lost during its turn lost to another peer, or to a call without a turn.
       if (call.hadTurn) await this.pause(call.retries, leftMs)
-      assert(call.turn === undefined, 'a transaction waits for a turn only without one')
-      // If the call is aborted, its turn ends by itself.
-      call.turn = await unlessAborted(this.contended.take(tx.touchedWithRanges, leftMs), run.signal, false)
-      call.hadTurn = call.turn !== undefined
-      call.hasWaited ||= !call.hadTurn
+      await this.waitForTurn(call, tx, leftMs)
     } else if (call.retries > 0 || this.conflicts > rareConflicts) await this.pause(call.retries, leftMs)
     call.retries++
     call.mayBeCommitted ||= isHarmonyError(error, 'COMMIT_UNKNOWN')

@@ -1,6 +1,9 @@
 /** Transactions that keep changing one key take turns, also if a round trip outlasts a turn. */
 import { expect, test } from 'vitest'
+import { newAborter } from '../../../platform/simulation/cluster.ts'
 import { simulate } from '../../../platform/simulation/entry.ts'
+import type { TransactionOptions } from '../../../src/index.ts'
+import { codeOf } from '../../support/outcomes.ts'
 
 const [callers, each] = [12, 5]
 
@@ -23,4 +26,32 @@ test.each([
   await cluster.run(Promise.all(Array.from({ length: callers }, caller)))
   expect(await cluster.run(db.get('visits'))).toBe(callers * each)
   expect(runs / (callers * each)).toBeLessThan(2.5)
+})
+
+async function lonePeer() {
+  const cluster = simulate('short turns')
+  const { db } = (await cluster.peers(1))[0]!
+  const visit = (options?: TransactionOptions) =>
+    codeOf(db.transaction(async tx => tx.put('visits', ((await tx.get<number>('visits')) ?? 0) + 1), options))
+  return { cluster, visit }
+}
+
+test('a short time limit may be spent waiting for a turn', async () => {
+  const { cluster, visit } = await lonePeer()
+  const beganMs = cluster.nowMs
+  const burst = (options?: TransactionOptions) =>
+    cluster.run(Promise.all(Array.from({ length: 200 }, () => visit(options))))
+  await burst()
+  const timeoutMs = Math.ceil(1.4 * (cluster.nowMs - beganMs))
+  expect(new Set(await burst({ timeoutMs }))).toEqual(new Set(['done']))
+})
+
+test('aborted calls pass their turns on at once', async () => {
+  const { cluster, visit } = await lonePeer()
+  const aborter = newAborter()
+  const calls = Array.from({ length: 100 }, () => visit({ signal: aborter.signal }))
+  await cluster.run(calls[5]!)
+  aborter.abort('stop')
+  const later = Array.from({ length: 3 }, () => visit({ timeoutMs: 200 }))
+  expect(await cluster.run(Promise.all(later))).toEqual(['done', 'done', 'done'])
 })

@@ -130,6 +130,17 @@ function scenesOf(way: Way): [string, () => Promise<void>][] {
       expect(runs).toHaveLength(1)
     },
 
+    async 'PRESUME2: nor does a new leader that has written nothing'() {
+      const { cluster, db, replaceLeader } = await roomOf(way)
+      await replaceLeader(async () => {})
+      const runs: boolean[] = []
+      const reading = ends.returns!(db, noting(runs))
+      await cluster.advance(2 * roundTripMs)
+      cluster.heal()
+      await cluster.run(reading)
+      expect(runs).toEqual([false])
+    },
+
     async 'PRESUME3: a slow reader runs once, even if its peer is alone at its end'() {
       const { cluster, db, leader } = await roomOf(way)
       let runs = 0

@@ -23,7 +23,7 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   {
     name: 'any round confirms the state',
     file: `${folder}/presumption.ts`,
-    edits: [['if (leadership === this.leadership) return', 'if (leadership !== "") return']],
+    edits: [['newest.leadership === presumed.leadership', 'true']],
     scene: 'that returns',
   },
   {
@@ -41,7 +41,7 @@ const mutations: readonly (NamedMutation & { readonly scene: string })[] = [
   {
     name: 'the round waits for the end of a slow function',
     file: `${folder}/presumption.ts`,
-    edits: [['if (this.isOpen) this.cancelRound', 'if (false) this.cancelRound']],
+    edits: [['this.cancelRound = ', 'if (false) this.cancelRound = ']],
     scene: 'PRESUME3',
   },
   {

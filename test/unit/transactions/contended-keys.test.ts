@@ -56,7 +56,7 @@ it('go to transactions that do not touch what the others change, and each wait e
           if (turn !== undefined) contended.leave(turn)
         } else clock.goTo(clock.nowMs + one.waitMs)
         for (let i = 0; i < 5; i++) await Promise.resolve()
-        for (const { sinceMs } of waiting) expect(clock.nowMs - sinceMs).toBeLessThan(2500)
+        for (const { sinceMs } of waiting) expect(clock.nowMs - sinceMs).toBeLessThan(1000)
       }
       while (clock.timers.size > 0) {
         expect(clock.nowMs).toBeLessThan(10_000)
