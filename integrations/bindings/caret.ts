@@ -8,7 +8,9 @@ export const hasFocus = (element: TextElement): boolean =>
   (element.getRootNode?.() as Document | ShadowRoot | undefined)?.activeElement === element
 
 /** Keeps the selection beside the same characters. */
-export function replaceText(element: TextElement, text: string): void {
+export function replaceText(element: TextElement, stored: string): void {
+  // A textarea turns each line break into `\n`, and counts its positions in that text.
+  const text = stored.replace(/\r\n?/g, '\n')
   const { value, selectionStart, selectionEnd, selectionDirection } = element
   // Some inputs, such as those for `email`, have no selection. In Safari, setting one takes focus.
   if (value === text || typeof selectionStart !== 'number' || !hasFocus(element)) return

@@ -7,6 +7,7 @@
  *   2  Each new word of either side stays, and so does each word that both have kept.
  *   3  No word is made up or cut.
  *   4  The result depends on the three texts alone.
+ *   5  Two texts that were typed on the empty last line stay whole, apart from an equal start.
  */
 import { charactersPerComparison, DiffBudget, type Hunk, hunksOf } from './hunks.ts'
 
@@ -88,10 +89,15 @@ function addSize(meter: MergeMeter, text: string): void {
 function mergeLines(from: string, to: string, stored: string, meter: MergeMeter | undefined): Lines {
   if (meter) for (const text of [from, to, stored]) addSize(meter, text)
   const [base, budget] = [linesOf(from), new DiffBudget()]
-  const hunksIn = (text: string) => hunksOf(base, linesOf(text), budget, slackLines)
+  // Lines that were typed on the empty last line are new, even if the base has equal ones.
+  const slackOf = (text: string) => (base.at(-1) === '' && text.startsWith(from) ? 0 : slackLines)
+  const hunksIn = (text: string) => joinedAtEnd(base, hunksOf(base, linesOf(text), budget, slackOf(text)))
   const regions = regionsOf(hunksIn(stored), hunksIn(to))
   const merged = regions.map(({ start, end, hunks }): Hunk => {
     if (hunks.length === 1) return hunks[0]!
+    const isOnEmptyLines = (hunk: Hunk) => hunk.start < hunk.end && !base.slice(hunk.start, hunk.end).some(Boolean)
+    if (hunks.length === 2 && hunks.some(isOnEmptyLines))
+      return { start, end, items: bothTexts(hunks[0]!.items, hunks[1]!.items) }
     const side = (isMine: boolean): Lines => {
       const own = hunks.filter(hunk => hunk.isMine === isMine)
       return withHunks(base, own, start, end)
@@ -105,6 +111,27 @@ function mergeLines(from: string, to: string, stored: string, meter: MergeMeter 
 
 /** A textarea drops each `\r`, which must not count as a change of every line. */
 const linesOf = (text: string): Lines => text.split(/\r?\n/)
+
+/**
+ * Makes one hunk of all that was typed at the end of the base. A diff takes a blank line between
+ * two new paragraphs for the base's empty last line, and the other side's text would land there.
+ */
+function joinedAtEnd(base: Lines, hunks: readonly Hunk[]): readonly Hunk[] {
+  const lastFilled = base.findLastIndex(Boolean)
+  const first = hunks.findIndex(({ end }) => end > lastFilled)
+  if (first < 0) return hunks
+  const [{ start }, { end }] = [hunks[first]!, hunks.at(-1)!]
+  return [...hunks.slice(0, first), { start, end, items: withHunks(base, hunks.slice(first), start, end) }]
+}
+
+/**
+ * What was typed on an empty line is no version of the other text, so a line that both have is
+ * meant twice. Only an equal start counts once, such as the same title.
+ */
+function bothTexts(upper: Lines, lower: Lines): Lines {
+  const own = lower.findIndex((line, at) => line !== upper[at])
+  return own < 0 ? upper : upper.concat(lower.slice(own))
+}
 
 function regionsOf(theirs: readonly Hunk[], mine: readonly Hunk[]): Region[] {
   const all = [...theirs, ...mine].map((hunk, i) => ({ ...hunk, isMine: i >= theirs.length }))

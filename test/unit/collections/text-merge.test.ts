@@ -1,4 +1,4 @@
-/** The merge behind `editText`: its table in the reference, its four laws, and its budget. */
+/** The merge behind `editText`: its table in the reference, its five laws, and its budget. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { mergeText } from '../../../src/base/text-merge.ts'
@@ -13,6 +13,9 @@ it.each([
   ['a line that they have deleted', 'a\nb\nc', 'a\nb!\nc', 'a\nc', 'a\nb!\nc'],
   ['a line that I have deleted', 'a\nb\nc', 'a\nc', 'a\nb!\nc', 'a\nb!\nc'],
   ['an empty text', '', 'mine', 'theirs', 'theirs\nmine'],
+  ['an empty text, with a line that both type', '', 'Ben\ntea', 'Ann\ntea', 'Ann\ntea\nBen\ntea'],
+  ['an empty text, with one title', '', 'Monday\nread', 'Monday\nran', 'Monday\nran\nread'],
+  ['an empty last line, with paragraphs', 'a\n', 'a\nBen\n\nb', 'a\nAnn\n\nc', 'a\nAnn\n\nc\nBen\n\nb'],
   ['a text whose \\r a textarea has dropped', 'a\r\nb', 'A\nb', 'a\r\nB', 'A\nB'],
   ['such a text, above their new line', 'a\r\nb', 'A\nb', 'a\r\nnew\r\nb', 'A\nnew\nb'],
   ['a line that both have begun alike', 'a\n-', 'a\n- mine', 'a\n-\n-\nb', 'a\n-\n- mine\nb'],
@@ -68,6 +71,19 @@ describe('the laws', () => {
       const written = new Set(wordsOf(`${to} ${stored}`))
       expect(wordsOf(mergeText(from, to, stored)).filter(word => !written.has(word))).toEqual([])
     }))
+
+  it('two texts that were typed on the empty last line stay whole', () => {
+    const lines = fc.array(fc.constantFrom('', '', 'tea', 'one cake', '- [ ]'), { maxLength: 5 })
+    const base = fc.constantFrom('', 'Orders\n', 'Orders\n\n', 'tea\n\ntea\n', 'a long text\n'.repeat(800))
+    fc.assert(
+      fc.property(base, lines, lines, (from, ...typed) => {
+        const [mine, theirs] = typed.map((own, who) => [`name ${who}`, ...own].join('\n')) as [string, string]
+        const result = mergeText(from, from + mine, from + theirs)
+        for (const text of [mine, theirs]) expect(result).toContain(text.trimEnd())
+      }),
+      { seed: 1, numRuns: 2000 },
+    )
+  })
 
   it('the result depends on the three texts alone', () =>
     holds(any, (from, to, stored) => {

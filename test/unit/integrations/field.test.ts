@@ -108,6 +108,12 @@ it('keeps the caret if the schema has trimmed the typed text', () => {
   expect(element.selectionStart).toBe(6)
 })
 
+it('keeps the caret in a text whose line breaks a textarea has changed', () => {
+  const element = elementOf('one\ntwo\nthree', 7)
+  replaceText(element as unknown as TextElement, 'one\r\ntwo\r\nthree\r\nfour')
+  expect([element.value, element.selectionStart]).toEqual(['one\ntwo\nthree\nfour', 7])
+})
+
 it('is read-only while the value is loading', async () => {
   const { field, value } = withPromises()
   value.value = undefined

@@ -6,7 +6,7 @@ import type { Typed, View } from './app.ts'
 import type { Context } from './context.ts'
 import { essayId } from './essay.ts'
 import type { Typing } from './oracle/history.ts'
-import { wordsOf } from './oracle/words.ts'
+import { entryOf, partsOf, wordsOf } from './oracle/words.ts'
 import { type Release, versionsOf } from './releases.ts'
 import { numbered } from './versions.ts'
 
@@ -50,19 +50,21 @@ export class EssayTypist {
     this.field.receive(this.view.essay, this.save, options)
   }
 
-  /** One keystroke adds a whole new word, or deletes one. */
+  /** One keystroke adds a whole new word, or deletes one. The empty essay gets an entry of lines. */
   press(random: SeededRandom): void {
     if (this.view.essay === undefined) return
     this.render()
     const { context, field, typing } = this
-    const parts: string[] = field.current().text.match(/\S+\s*|\s+/g) ?? []
+    const parts = partsOf(field.current().text)
     const at = random.chance(0.4) ? parts.length : random.below(parts.length + 1)
     if (at < parts.length && random.chance(0.25)) {
       for (const word of wordsOf(parts.splice(at, 1).join(''))) typing.deleted.add(word)
     } else {
       const word = `w${context.history.typings.reduce((sum, { typed }) => sum + typed.size, 1)}`
+      const text = parts.length === 0 ? entryOf(word) : word
       typing.typed.add(word)
-      parts.splice(at, 0, `${/\S$/.test(parts[at - 1] ?? '') ? ' ' : ''}${word}${random.pick([' ', ' ', '\n'])}`)
+      if (text !== word) typing.typed.add(`${word}-end`)
+      parts.splice(at, 0, `${/\S$/.test(parts[at - 1] ?? '') ? ' ' : ''}${text}${random.pick([' ', ' ', '\n'])}`)
     }
     field.set(parts.join(''))
   }
