@@ -105,6 +105,7 @@ export function layerOf<C extends CollectionDefinitions>(
         migrated: memories.of(access.name, one.name),
         beside: name => definitions.find(other => other.name === name),
         isOfGuest: !builds,
+        now: () => access.core.clock.wall(),
         sliced: total => sliced(access.core, total),
         hasLoaded: access.isPreview ? access.core.hasLoaded : undefined,
         edited: {

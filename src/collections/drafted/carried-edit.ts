@@ -116,5 +116,8 @@ const onceFor = (definition: Definition, { change, unparsed, unproven }: Authors
     if (inputs.length === changed.length) return made
     const stored = inputs.map(name => [name]).reduce(withoutFieldAt, input)
     // This is a write, which may set a time.
-    return { ...made, ...picked(yield* upgraded({ ...definition, print: undefined }, stored, input), changed) }
+    return {
+      ...made,
+      ...picked(yield* upgraded({ ...definition, print: undefined, now: undefined }, stored, input), changed),
+    }
   }

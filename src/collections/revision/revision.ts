@@ -22,6 +22,7 @@ import type { Definition } from '../schema/definitions.ts'
 import { fieldsOf } from '../schema/field-tree.ts'
 import { type Coroutine, invalidDocument, listed, probed, validated } from '../schema/validation.ts'
 import { withForeignValues } from './foreign-values.ts'
+import { isPresentTime, unitOf } from './present-time.ts'
 import { warnOfReplacedTime } from './silent-changes.ts'
 import { missingIn, partsOf, type Sides, withUnknownFields } from './unknown-fields.ts'
 
@@ -133,7 +134,9 @@ function* onceTransformed(
   const suspects = transformed.filter(({ given, stored, path }) => sourceOf(path) === 'guest' || isSame(given, stored))
   if (suspects.length === 0) return sides.made
   const next = (yield* probed(definition, sides.made)).made
+  const fromMs = definition.now?.()
   const repeated = (yield* probed(definition, sides.given)).made
+  const toMs = definition.now?.()
   const drawn = suspects.filter(({ path, made }) => !isSame(made, valueAt(repeated, path)))
   const unread = yield* unreadAmong(definition, sides.given, new Set(drawn.map(({ path }) => path[0]!)))
   const isSuspect = new Set(suspects)
@@ -146,12 +149,17 @@ function* onceTransformed(
   const kept: Pick<Transformed, 'path' | 'stored' | 'made'>[] = []
   /** A value that has followed a change of other fields. */
   let derived: Path | undefined
+  let document = sides.made
   for (const { path, stored, given, made, again } of suspects) {
     const source = sourceOf(path)
     const [later, twin] = [valueAt(next, path), valueAt(repeated, path)]
-    // The schema takes this value from the clock, whatever the input is.
+    // The schema takes this value from the clock, or computes a date.
     if (areTimesInOrder(made, later, twin)) {
-      if (source === 'migration') warnOfReplacedTime(definition, path, stored, made)
+      if (source !== 'migration') continue
+      // A migration is no edit, so the time of the last one stays.
+      if (isPresentTime(twin, fromMs, toMs) && unitOf(stored) === unitOf(made))
+        document = withValueAt(document, path, stored)
+      else warnOfReplacedTime(definition, path, stored, made)
       continue
     }
     // The schema draws this value at each write, like an ETag. A salted hash depends on its input.
@@ -180,9 +188,9 @@ function* onceTransformed(
     if (newKinds.has(typeof made)) throw refusal(definition, path, mixed)
     kept.push({ path, stored, made })
   }
-  if (yield* areFromElsewhere(definition, sides, kept)) return sides.made
+  if (yield* areFromElsewhere(definition, sides, kept)) return document
   if (derived !== undefined) throw refusal(definition, derived, dependent)
-  return kept.reduce((result, { path, stored }) => withValueAt(result, path, stored), sides.made)
+  return kept.reduce((result, { path, stored }) => withValueAt(result, path, stored), document)
 }
 
 /** Whether the schema takes all these values from outside the document, like the current user. */

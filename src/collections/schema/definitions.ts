@@ -33,6 +33,8 @@ export interface Definition extends Versions {
   readonly beside?: (name: string) => Definition | undefined
   /** A host limits the requests of its queries. */
   readonly isOfGuest?: boolean
+  /** The wall clock. Without it, a migration replaces the times that the schema sets. */
+  readonly now?: (() => number) | undefined
   /** Paces a write of many documents. See `sliced`. */
   readonly sliced?: (total: number) => () => Promise<void> | undefined
   /** Lowers `commitKeysMax` for a write of many documents, so that an import splits its batch. */

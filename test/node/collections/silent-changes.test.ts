@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
@@ -68,6 +69,7 @@ describe('a migration', () => {
   const same = (path: string) => convertField(path, value => value)
   const map = z.record(id, z.object({ n: z.int().optional() }))
   const stamped = z.object({ at: z.date() }).transform(() => ({ at: new Date() }))
+  const expiring = z.object({ at: z.date() }).transform(() => ({ at: new Date(Date.now() + 60_000) }))
   const rename = renameField('old', 'x')
   it.each<[string, z.ZodType, Row, object, string[]]>([
     [
@@ -90,7 +92,8 @@ describe('a migration', () => {
     ['lacks a star', map, { x: {} }, { 2: [same('x.n')] }, ["write 'x.*.n'"]],
     ['has made up for the star', map, { x: {} }, { 2: [same('x.n')], 3: [same('x.*.n')] }, []],
     ['means one entry', map, { x: {} }, { 2: [same('x.main'), same('x.n.n')] }, []],
-    ['replaces times', z.record(id, stamped), { x: { secret: { at: new Date(0) } } }, { 2: [] }, ['time in "x.*.at"']],
+    ['keeps times', z.record(id, stamped), { x: { secret: { at: new Date(0) } } }, { 2: [] }, []],
+    ['replaces times', z.record(id, expiring), { x: { secret: { at: new Date(0) } } }, { 2: [] }, ['time in "x.*.at"']],
     ['parses times', z.coerce.date(), { x: '2024-01-01T00:00:00Z' }, { 2: [] }, []],
     ['adds times', z.number().default(Date.now), {}, { 2: [] }, []],
   ])('that %s', async (_, x, stored, migrations, parts) => {
@@ -100,6 +103,26 @@ describe('a migration', () => {
     const db = await open(z.object({ id, x, y: z.int().optional() }), migrations)
     await db.collections.rows.find().finally(() => db.close())
     expectWarnings(...parts)
+  })
+
+  it.each<[string, () => unknown, unknown, boolean]>([
+    ['keeps a Date', () => new Date(), new Date(1.5e12), true],
+    ['keeps ISO text', () => new Date().toISOString(), '2020-02-02T00:00:00.000Z', true],
+    ['keeps milliseconds', Date.now, 1.5e12, true],
+    ['keeps seconds', () => Math.round(Date.now() / 1000), 1.5e9, true],
+    ['replaces seconds by milliseconds', Date.now, 1.5e9, false],
+    ['replaces a number by a Date', () => new Date(), 1.5e12, false],
+    ['computes a derived date', () => 1.6e12, 1.5e12, false],
+  ])('whose schema sets a time %s', async (_, timeOf, stored, isKept) => {
+    const first = await open(loose)
+    await first.collections.rows.put({ id: 'a', x: stored })
+    await first.close()
+    const stamping = z.object({ id, x: z.any(), y: z.int().optional() }).transform(row => ({ ...row, x: timeOf() }))
+    const db = await open(stamping, { 2: [] })
+    const { x: migrated } = (await db.collections.rows.get('a'))!
+    const { x: edited } = (await db.collections.rows.update('a', { y: 1 })).document
+    await db.close()
+    expect([isDeepStrictEqual(migrated, stored), isDeepStrictEqual(edited, stored)]).toEqual([isKept, false])
   })
 
   it('that adds a field needs no keepMutators', async () => {
