@@ -221,8 +221,7 @@ export const excuses = {
   'first download': {
     codes: [],
     events: [],
-    sentence:
-      'a new peer has found its leader, and is downloading the room for the first time: its drafts appear when that ends',
+    sentence: 'drafts that appear only when a first download ends',
   },
   'import without quorum': {
     codes: [],
