@@ -216,6 +216,14 @@ const breaches: readonly Breach[] = [
     file: 'src/base/text-merge.ts',
     edits: [['if (stored === from) return to', 'return to']],
   },
+  {
+    promise: 'Intent',
+    fault: 'two texts that begin in an empty note are merged as versions of one',
+    likely: 'entries-in-an-empty-essay.json',
+    needs: ['typists'],
+    file: 'src/base/text-merge.ts',
+    edits: [['if (hunks.length === 2 && hunks.some(isOnEmptyLines))', 'if (false)']],
+  },
 ]
 
 /** The same in a deep run, whose few new seeds might lack what a breach needs. */

@@ -61,10 +61,14 @@ export class EssayTypist {
       for (const word of wordsOf(parts.splice(at, 1).join(''))) typing.deleted.add(word)
     } else {
       const word = `w${context.history.typings.reduce((sum, { typed }) => sum + typed.size, 1)}`
-      const text = parts.length === 0 ? entryOf(word) : word
+      const blank = random.pick([' ', ' ', '\n'])
       typing.typed.add(word)
-      if (text !== word) typing.typed.add(`${word}-end`)
-      parts.splice(at, 0, `${/\S$/.test(parts[at - 1] ?? '') ? ' ' : ''}${text}${random.pick([' ', ' ', '\n'])}`)
+      if (parts.length > 0) parts.splice(at, 0, `${/\S$/.test(parts[at - 1] ?? '') ? ' ' : ''}${word}${blank}`)
+      else {
+        // Without a line break at its end, the entry replaces the essay's empty line.
+        parts.push(`${entryOf(word)} `)
+        typing.typed.add(`${word}-end`)
+      }
     }
     field.set(parts.join(''))
   }
