@@ -1,4 +1,4 @@
-/** Tells a time that a schema takes from the clock from a date that it derives from the document. */
+/** Tells the present time, which a schema takes from the clock, from a date that it derives. */
 import { areTimesInOrder } from '../format/values.ts'
 
 /** As milliseconds since 1970, this was in 1973. As seconds, it is three thousand years away. */
@@ -8,7 +8,7 @@ const secondsMax = 1e11
 export const unitOf = (time: unknown): string | undefined =>
   !areTimesInOrder(time) ? undefined : typeof time === 'number' && time < secondsMax ? 'seconds' : typeof time
 
-/** Whether a run of the schema, between these readings of the clock, has put out the present time. */
+/** Whether this output of a schema lies between the clock's readings before and after its run. */
 export function isPresentTime(time: unknown, fromMs: number | undefined, toMs: number | undefined): boolean {
   if (fromMs === undefined || toMs === undefined) return false
   if (unitOf(time) === 'seconds')

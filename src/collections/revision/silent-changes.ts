@@ -8,7 +8,7 @@ import { fieldsOf } from '../schema/field-tree.ts'
 import { declaredDefault, type Shape } from '../schema/field-types.ts'
 import { isPatch, ValueSet } from '../schema/operators.ts'
 
-/** A migration has run the schema, which has made another time than the present one of this value. */
+/** In a migration, the schema has replaced this value by a time that is not the present one. */
 export function warnOfReplacedTime(definition: Definition, path: Path, stored: unknown, made: unknown): void {
   // A text that has become a Date is still the same time.
   if (!areTimesInOrder(stored) || Number(new Date(stored as Date)) === Number(new Date(made as Date))) return

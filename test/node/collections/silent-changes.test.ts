@@ -119,10 +119,11 @@ describe('a migration', () => {
     await first.close()
     const stamping = z.object({ id, x: z.any(), y: z.int().optional() }).transform(row => ({ ...row, x: timeOf() }))
     const db = await open(stamping, { 2: [] })
-    const { x: migrated } = (await db.collections.rows.get('a'))!
-    const { x: edited } = (await db.collections.rows.update('a', { y: 1 })).document
+    const hasStoredTime = async () => isDeepStrictEqual((await db.collections.rows.find())[0]!.x, stored)
+    expect(await hasStoredTime()).toBe(isKept)
+    await db.collections.rows.update('a', { y: 1 })
+    expect(await hasStoredTime()).toBe(false)
     await db.close()
-    expect([isDeepStrictEqual(migrated, stored), isDeepStrictEqual(edited, stored)]).toEqual([isKept, false])
   })
 
   it('that adds a field needs no keepMutators', async () => {

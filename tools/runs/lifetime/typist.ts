@@ -50,7 +50,7 @@ export class EssayTypist {
     this.field.receive(this.view.essay, this.save, options)
   }
 
-  /** One keystroke adds a whole new word, or deletes one. The empty essay gets an entry of lines. */
+  /** One keystroke adds a whole new word, or deletes one. The empty essay gets an entry. */
   press(random: SeededRandom): void {
     if (this.view.essay === undefined) return
     this.render()
