@@ -126,11 +126,18 @@ export class QueryCall {
   private async select(onSnapshot: () => void): Promise<Selected> {
     const { space, patience } = this
     const source = new PatientSource(patience, () => space.source.ended())
-    const selecting = source.snapshot.then(snapshot => {
-      onSnapshot()
-      const options = inState(patience.options, snapshot)
+    const selectIn = async (snapshot: Promise<string>): Promise<Selected> => {
+      const options = inState(patience.options, await snapshot)
       const state = { source, options, lock: undefined, catalogs: space.catalogs, isOne: false }
-      return selectedIn(state, this.definition, this.write)
+      return selectedIn(state, this.definition, this.write).catch(error => {
+        // The plan is from an earlier state. This one may have the index that a host's rules demand.
+        if (!isHarmonyError(error, 'FORBIDDEN') || source.snapshot === snapshot) throw error
+        return selectIn(source.snapshot)
+      })
+    }
+    const selecting = source.snapshot.then(() => {
+      onSnapshot()
+      return selectIn(source.snapshot)
     })
     return unlessAborted(
       selecting.finally(() => source.release()),
