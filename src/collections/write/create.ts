@@ -7,24 +7,32 @@ import { readDefaults, storeReads } from '../../core-ports/options.ts'
 import { pause } from '../../core-ports/pause.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { requireLevelIn } from '../../database/require-level.ts'
-import { collectionIn, encodeCatalog, levelOf, withCollection } from '../format/catalog.ts'
+import { type Catalog, collectionIn, encodeCatalog, levelOf, withCollection } from '../format/catalog.ts'
 import { CatalogMemory, type KnownCatalog } from '../format/known-catalog.ts'
 import { catalogKey } from '../format/layout.ts'
 import type { Definition } from '../schema/definitions.ts'
 import { heldPauseMs } from './change.ts'
 
 /** @throws CONFLICT during an import, and the errors of reads and writes. */
-export async function createCollections(core: Data, definitions: readonly Definition[]): Promise<KnownCatalog> {
+export const createCollections = (core: Data, definitions: readonly Definition[]): Promise<KnownCatalog> =>
+  changeCatalog(core, catalog =>
+    definitions.filter(({ name }) => collectionIn(catalog, name) === undefined).reduce(withCollection, catalog),
+  )
+
+/**
+ * @param change Returns its argument if nothing is left to do.
+ * @throws As `createCollections`.
+ */
+export async function changeCatalog(core: Data, change: (catalog: Catalog) => Catalog): Promise<KnownCatalog> {
   const memory = new CatalogMemory()
   for (;;) {
     const timeline = core.timeline?.()
     const reader = new EntryReader(await core.getMany([catalogKey, importRow], storeReads))
     reader.next()
     const known = memory.take(reader)
-    const missing = definitions.filter(({ name }) => collectionIn(known.catalog, name) === undefined)
-    if (missing.length === 0) return known
+    const catalog = change(known.catalog)
+    if (catalog === known.catalog) return known
     if (reader.next() && reader.present) throw underImport()
-    const catalog = missing.reduce(withCollection, known.catalog)
     const value = encodeCatalog(catalog)
     const level = levelOf(catalog)
     await requireLevelIn(core, level, readDefaults.timeoutMs)

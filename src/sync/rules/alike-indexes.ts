@@ -74,12 +74,21 @@ export const entriesIn = (open: readonly OpenIndex[], fields: Fields, id: Uint8A
     entryKeys(index.words ? { ...index, words: [] } : index, fields, id).filter(entry => prefixes.hold(entry)),
   )
 
+interface Judge {
+  mayReadMigrated(key: Uint8Array, stored: StoredBytes): Promise<boolean>
+}
+
+export async function allAllow(allowed: readonly Judge[], key: Uint8Array, stored: StoredBytes): Promise<boolean> {
+  for (const rights of allowed) if (!(await rights.mayReadMigrated(key, stored))) return false
+  return true
+}
+
 /** Yields readers at each entry and at its document, if all these rights allow that. */
 export async function* readableEntries(
   state: EntrySource,
   { number }: StoredCollection,
   range: ByteRange & { readonly reverse: boolean; readonly limit: number },
-  allowed: readonly { mayRead(key: Uint8Array, stored: StoredBytes): boolean }[],
+  allowed: readonly Judge[],
 ): AsyncGenerator<{ readonly entry: EntryReader; readonly row: EntryReader }, undefined, undefined> {
   const { from, to, reverse, limit } = range
   const paging = { reverse, size: Math.min(limit, documentsAtOnce) }
@@ -92,8 +101,7 @@ export async function* readableEntries(
       const some = keys.splice(0, documentsAtOnce)
       const row = new EntryReader(await state.source.entriesOf(some, state.options, undefined))
       for (const key of some)
-        if (entry.next() && row.next() && row.present && allowed.every(rights => rights.mayRead(key, row)))
-          yield { entry, row }
+        if (entry.next() && row.next() && row.present && (await allAllow(allowed, key, row))) yield { entry, row }
     }
   }
   return undefined

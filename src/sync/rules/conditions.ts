@@ -55,7 +55,7 @@ export async function checkConditions(
       entries.next()
       const { key, at } = check
       const isDocument = isRow(key) && !isNote(key) && entries.present
-      const isUnauthorized = isDocument && rights.documents?.mayRead(key, entries) !== true
+      const isUnauthorized = isDocument && (await rights.documents?.mayReadMigrated(key, entries)) !== true
       // A row that the guest may not read counts as absent.
       const found = isUnauthorized ? timestamp(0) : entries.timestamp()
       if (found !== at) throw new ForGuest(refusalOf({ type: 'conflict', check: i, found }, checks))
@@ -86,7 +86,7 @@ async function holds(tx: CoreTransaction, range: RangeCheck, { documents }: Read
   let continuation: { snapshot: string; after: Uint8Array } | undefined
   for (;;) {
     const page = await tx.pageOf({ ...scan, limit: Math.min(rangeKeysAtOnce, left + 1), continuation }, undefined)
-    const entries = cut?.visibleIn(page.entries, true) ?? page.entries
+    const entries = cut?.visibleIn(await cut.migrated(page.entries), true) ?? page.entries
     left -= entries.count
     const reader = new EntryReader(entries)
     while (reader.next()) if (reader.timestamp() > at) return false

@@ -13,6 +13,7 @@ import {
   type StoredCollection,
   type StoredIndex,
 } from '../../collections/format/catalog.ts'
+import { isRewritten } from '../../collections/format/index-state.ts'
 import {
   behindAll,
   catalogKey,
@@ -24,11 +25,10 @@ import {
   prefixOf,
   rowsOf,
 } from '../../collections/format/layout.ts'
-import { type StoredBytes, storedFields } from '../../collections/format/stored-document.ts'
+import { isOutdated, type StoredBytes, storedFields } from '../../collections/format/stored-document.ts'
 import { isMisfit } from '../../collections/query/misfits.ts'
 import type { DeclaredIndex, Definition } from '../../collections/schema/definitions.ts'
 import { titleOf } from '../../collections/totals/shares.ts'
-import { formerOf } from '../../collections/write/write.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { invalid, isArray, shown } from '../../core-ports/options.ts'
@@ -37,7 +37,15 @@ import { RangeSet } from '../../core-ports/range-set.ts'
 import type { CoreBatch } from '../../core-ports/watch-batches.ts'
 import { isCatalog, isRow } from '../protocol/rows.ts'
 import { alikeChanges, alikeTo, entriesIn, type OpenIndex, prefixesIn, type Values } from './alike-indexes.ts'
-import { catalogFor, type HostDocuments, isPending, type RowOwner, type TotalOwner } from './host-documents.ts'
+import {
+  catalogFor,
+  type HostDocuments,
+  isIncomplete,
+  isPending,
+  type RowOwner,
+  type TotalOwner,
+} from './host-documents.ts'
+import { mayLoseValues } from './migrated-rows.ts'
 import { holds, rangeOfPrefix } from './prefixes.ts'
 import type { ReadScope } from './rules.ts'
 import { mayReadSum, type OpenTotal, openTotalsOf, textOfTotal } from './total-rights.ts'
@@ -46,8 +54,15 @@ interface Scope extends Values {
   readonly index: DeclaredIndex
 }
 
-/** The indexes of a collection that the rules name, and those that are alike. */
-type OpenIndexes = Readonly<Record<'named' | 'alike', readonly OpenIndex[]>>
+interface OpenIndexes {
+  /** The indexes of a collection that the rules name, as far as the catalog has them. */
+  readonly named: readonly OpenIndex[]
+  /** These, and those that the host has yet to add. */
+  readonly declared: readonly OpenIndex[]
+  readonly alike: readonly OpenIndex[]
+  /** Whether a readable document may have no entry yet. */
+  readonly lacksEntries: boolean
+}
 
 /** The limit per index. A watch compares each changed key with all its ranges. */
 const watchedRangesMax = 256
@@ -147,9 +162,13 @@ export class DocumentRights {
     return owner?.index && !owner.index.words && equalBytes(key, fitKeyOf(owner.index)) ? owner : undefined
   }
 
-  /** The index of a range that is not refused, if its entries need a check of their documents. */
+  /**
+   * The index of a range that is not refused, if its entries need a check of their documents: it is
+   * an alike one, or has entries from before a migration (U24).
+   */
   alikeOwnerOf({ from, to }: ByteRange): RowOwner | undefined {
     const owner = from !== undefined && isRow(from) ? this.documents.ownerOf(from) : undefined
+    if (owner?.index && !isRewritten(owner.collection) && !this.opensAll(owner.definition.name)) return owner
     const isAlike = owner && this.indexesOf(owner).alike.some(({ index }) => index === owner.index)
     return isAlike && !this.opensEntries(owner, from!, to) ? owner : undefined
   }
@@ -157,6 +176,27 @@ export class DocumentRights {
   /** Whether this guest may read all documents of a collection. */
   opensAll(collection: string): boolean {
     return this.scopes.get(collection) === 'all'
+  }
+
+  /** U24: call it before `visible`, `visibleIn` and `followedIn`. May return the same object. */
+  migrated(entries: PackedEntries): PackedEntries | Promise<PackedEntries> {
+    if (this.documents.definitions.every(({ version }) => version === 1)) return entries
+    return this.documents.migrated.in(entries, entry => this.dueIn(entry.key(), entry))
+  }
+
+  /** The definition of a document that this guest must not get as it is stored. */
+  protected dueIn(key: Uint8Array, stored: StoredBytes): Definition | undefined {
+    const owner = this.outdatedOwnerOf(key, stored)
+    // Only the version in the catalog keeps an older page from reading a newer document.
+    if (owner === undefined || owner.collection.version < owner.definition.version) return undefined
+    const { definition } = owner
+    return !this.opensAll(definition.name) || mayLoseValues(stored, definition) ? definition : undefined
+  }
+
+  private outdatedOwnerOf(key: Uint8Array, stored: StoredBytes): RowOwner | undefined {
+    const owner = isRow(key) ? this.documents.ownerOf(key) : undefined
+    const isDocument = owner !== undefined && owner.index === undefined && this.opens(owner.definition.name)
+    return isDocument && isOutdated(stored, owner.definition) ? owner : undefined
   }
 
   /** Leaves out what this guest may not read. @param keys Of the entries, in their order. */
@@ -167,7 +207,7 @@ export class DocumentRights {
     for (const key of keys) {
       reader.next()
       const { bytes, valueFrom, valueTo } = reader
-      if (!reader.present || (isRow(key) && !this.mayRead(key, reader))) packer.absent()
+      if (!reader.present || (isRow(key) && !this.sends(key, reader, reader.timestamp()))) packer.absent()
       else if (isCatalog(key)) {
         const value = catalogFor(decodeCatalog(bytes, valueFrom, valueTo), this.documents.definitions, this.openIn)
         packer.add(key, key.length, reader.timestamp(), value, 0, value.length)
@@ -190,7 +230,7 @@ export class DocumentRights {
       const { present, bytes, valueFrom, valueTo } = reader
       const key = present ? reader.key() : undefined
       if (key === undefined) packer.absent()
-      else if (this.mayRead(key, reader))
+      else if (this.sends(key, reader, reader.timestamp()))
         packer.add(key, key.length, reader.timestamp(), bytes, valueFrom, keysOnly ? valueFrom : valueTo)
     }
     return packer.finish()
@@ -207,7 +247,16 @@ export class DocumentRights {
     return packer.finish()
   }
 
-  /** Whether a row, as it is stored, is readable. */
+  /** As `mayRead`, for a row of this version that the guest then gets. */
+  private sends(key: Uint8Array, stored: StoredBytes, at: number): boolean {
+    if (!this.mayRead(key, stored)) return false
+    const owner = this.documents.ownerOf(key)
+    if (owner !== undefined && owner.index === undefined && this.indexesOf(owner).lacksEntries)
+      this.documents.early.note(this.text, key, at)
+    return true
+  }
+
+  /** Whether a row is readable in this form. A stored document may need `mayReadMigrated`. */
   mayRead(key: Uint8Array, stored: StoredBytes): boolean {
     if (isCatalog(key) || this.mayReadSum(key)) return true
     const owner = this.documents.ownerOf(key)
@@ -216,24 +265,17 @@ export class DocumentRights {
     if (scopes === 'all') return true
     if (owner.index !== undefined) return this.opensEntries(owner, key)
     const fields = storedFields(stored, owner.definition.name)
-    return entriesIn(this.indexesOf(owner).named, fields, key.subarray(prefixBytes)).length > 0
+    const { named, declared } = this.indexesOf(owner)
+    // An outdated document may lack the columns of a new index, and would match a scope of `null`.
+    const open = isOutdated(stored, owner.definition) ? named : declared
+    return entriesIn(open, fields, key.subarray(prefixBytes)).length > 0
   }
 
-  /**
-   * Whether a hidden document will be readable once the host has migrated it, and has added the
-   * indexes that the rules name. So this tells a guest nothing of the documents of others (U12).
-   */
-  async mayReadLater(key: Uint8Array, stored: StoredBytes): Promise<boolean> {
-    const owner = this.documents.ownerOf(key)
-    const scopes = owner && this.scopes.get(owner.definition.name)
-    if (owner === undefined || typeof scopes !== 'object' || this.documents.isBuildStuck()) return false
-    const declared = [...new Set(scopes.map(({ index }) => index))].map(named => {
-      const index = indexIn(owner.collection, named) ?? newIndex(0, named, 'building')
-      const own = scopes.filter(scope => scope.index === named)
-      return { index, prefixes: prefixesIn(index, own) }
-    })
-    const fields = await formerOf(stored, owner.definition, true)
-    return fields !== undefined && entriesIn(declared, fields, key.subarray(prefixBytes)).length > 0
+  /** Whether a stored row is readable (U24). */
+  async mayReadMigrated(key: Uint8Array, stored: StoredBytes): Promise<boolean> {
+    const definition = this.outdatedOwnerOf(key, stored)?.definition
+    if (definition === undefined || this.opensAll(definition.name)) return this.mayRead(key, stored)
+    return this.mayRead(key, await this.documents.migrated.of(stored, definition))
   }
 
   /** False also for rows that are no sums. */
@@ -268,16 +310,32 @@ export class DocumentRights {
     const { documents } = this
     const { numbering } = documents
     const from = await documents.rightFrom()
-    const isRight = numbering === documents.numbering
-    return commits.map(commit => {
-      const { version } = commit
+    const cut: CoreBatch[] = []
+    for (const commit of commits) {
+      const { version, ops } = commit
+      let readable: CoreBatch = { version, resync: true, ops: [] }
       try {
-        if (isRight && version >= from) return this.changes(commit, isAsked)
+        const outdated = ops.filter(op => op.type === 'put' && this.dueIn(op.key, wholeOf(op)) && isAsked(op.key))
+        const isReadAgain = outdated.length > 0 && (await this.opensOneOf(outdated))
+        if (!isReadAgain && numbering === documents.numbering && version >= from)
+          readable = this.changes(commit, isAsked)
       } catch {
         // A newer HarmonyDB may have written a document that this one cannot decode.
       }
-      return { version, resync: true, ops: [] }
-    })
+      cut.push(readable)
+    }
+    return cut
+  }
+
+  /**
+   * Whether one of these outdated documents is readable as it is put, or once it is migrated. The
+   * guest then reads again, because the commit's entries are those of the stored form.
+   */
+  private async opensOneOf(ops: readonly CoreOp[]): Promise<boolean> {
+    for (const op of ops)
+      if (op.type === 'put' && (this.mayRead(op.key, wholeOf(op)) || (await this.mayReadMigrated(op.key, wholeOf(op)))))
+        return true
+    return false
   }
 
   /**
@@ -304,7 +362,10 @@ export class DocumentRights {
     }
     // The entry may have been that of another document, which has then changed, too.
     resync ||= taken.size > 0 && ops.some(op => this.isUnauthorized(op, taken))
-    const stored = ops.flatMap(op => (isAsked(op.key) ? this.changeOf(op, left) : []))
+    // A migration changes what is readable before it changes a row. And another host may have sent
+    // documents that had no entry yet, whose deletions this one cannot tell.
+    resync ||= ops.some(({ key }) => isCatalog(key) && isAsked(key)) && [...this.scopes.values()].some(isArray)
+    const stored = ops.flatMap(op => (isAsked(op.key) ? this.changeOf(op, left, commit.version) : []))
     return { ...commit, resync, ops: [...stored, ...this.derivedFrom(ops, isAsked)] }
   }
 
@@ -320,7 +381,7 @@ export class DocumentRights {
         const entries = alike.length === 0 ? [] : alikeChanges(ops, collection, named, alike)
         const isReadableMisfit = (index: StoredIndex, op: CoreOp): boolean => {
           if (op.type !== 'put' || ownerOf(op) !== owner) return false
-          const stored = { bytes: op.value, valueFrom: 0, valueTo: op.value.length }
+          const stored = wholeOf(op)
           return this.mayRead(op.key, stored) && isMisfit({ collection, index }, stored, op.key.subarray(prefixBytes))
         }
         return [
@@ -336,10 +397,10 @@ export class DocumentRights {
   private isUnauthorized(op: CoreOp, collections: ReadonlySet<RowOwner['collection']>): boolean {
     const owner = isRow(op.key) ? this.documents.ownerOf(op.key) : undefined
     if (owner === undefined || owner.index !== undefined || !collections.has(owner.collection)) return false
-    return op.type === 'delete' || !this.mayRead(op.key, { bytes: op.value, valueFrom: 0, valueTo: op.value.length })
+    return op.type === 'delete' || !this.mayRead(op.key, wholeOf(op))
   }
 
-  private changeOf(op: CoreOp, left: ReadonlySet<string>): readonly CoreOp[] {
+  private changeOf(op: CoreOp, left: ReadonlySet<string>, version: number): readonly CoreOp[] {
     const { key } = op
     if (!isRow(key) || this.mayReadSum(key)) return [op]
     if (op.type === 'put') {
@@ -348,13 +409,14 @@ export class DocumentRights {
         return [
           { ...op, value: catalogFor(decodeCatalog(value, 0, value.length), this.documents.definitions, this.openIn) },
         ]
-      if (this.mayRead(key, { bytes: value, valueFrom: 0, valueTo: value.length })) return [op]
+      if (this.sends(key, wholeOf(op), version)) return [op]
     }
     const owner = this.documents.ownerOf(key)
     if (owner === undefined) return []
     const isOpen = this.scopes.get(owner.definition.name) === 'all'
     if (owner.index !== undefined) return isOpen || this.opensEntries(owner, key) ? [op] : []
-    return isOpen || left.has(keyText(key)) ? [{ type: 'delete', key }] : []
+    const wasSent = this.documents.early.leaves(this.text, key, version)
+    return isOpen || wasSent || left.has(keyText(key)) ? [{ type: 'delete', key }] : []
   }
 
   protected readonly openIn = (collection: StoredCollection): Pick<StoredCollection, 'open' | 'alike'> => {
@@ -370,13 +432,19 @@ export class DocumentRights {
 
   /** Each index that the rules name, with its scopes. */
   private namedIn(collection: StoredCollection) {
-    const all = this.scopes.get(collection.name) ?? []
-    const scopes = all === 'all' ? [] : all
-    return [...new Set(scopes.map(({ index }) => index))].flatMap(declared => {
+    return this.scopesByIndex(collection).flatMap(({ declared, own }) => {
       const index = indexIn(collection, declared)
-      const own = scopes.filter(scope => scope.index === declared)
       return index === undefined ? [] : [{ index, own, alike: alikeTo(index, own, collection.indexes) }]
     })
+  }
+
+  private scopesByIndex({ name }: StoredCollection) {
+    const all = this.scopes.get(name) ?? []
+    const scopes = all === 'all' ? [] : all
+    return [...new Set(scopes.map(({ index }) => index))].map(declared => ({
+      declared,
+      own: scopes.filter(scope => scope.index === declared),
+    }))
   }
 
   /** Whether an entry of the owner's index is readable, or a range of them. */
@@ -384,18 +452,35 @@ export class DocumentRights {
     return this.indexesOf(owner).named.some(({ prefixes }) => prefixes.hold(from, to))
   }
 
-  private indexesOf({ collection }: RowOwner): OpenIndexes {
+  private indexesOf({ collection, definition }: RowOwner): OpenIndexes {
     const known = this.indexes.get(collection)
     if (known !== undefined) return known
-    const named = this.namedIn(collection)
+    const stored = this.namedIn(collection)
+    const named = stored.map(({ index, own }) => ({ index, prefixes: prefixesIn(index, own) }))
+    // Newer code decides which indexes its documents have.
+    const wanted = collection.version > definition.version ? [] : this.scopesByIndex(collection)
+    const absent = wanted
+      .filter(({ declared }) => indexIn(collection, declared) === undefined)
+      .map(({ declared, own }) => {
+        const index = newIndex(0, declared, 'building')
+        return { index, prefixes: prefixesIn(index, own) }
+      })
     const open = {
-      named: named.map(({ index, own }) => ({ index, prefixes: prefixesIn(index, own) })),
-      alike: named.flatMap(({ own, alike }) => alike.map(index => ({ index, prefixes: prefixesIn(index, own) }))),
+      named,
+      declared: [...named, ...absent],
+      alike: stored.flatMap(({ own, alike }) => alike.map(index => ({ index, prefixes: prefixesIn(index, own) }))),
+      lacksEntries: wanted.some(({ declared }) => isIncomplete(collection, declared)),
     }
     this.indexes.set(collection, open)
     return open
   }
 }
+
+const wholeOf = ({ value }: { readonly value: Uint8Array }): StoredBytes => ({
+  bytes: value,
+  valueFrom: 0,
+  valueTo: value.length,
+})
 
 /** Appends in place: a copy for each right would take quadratic time. */
 function appended<T>(list: T[] | undefined, more: readonly T[]): T[] {

@@ -273,7 +273,7 @@ export class DocumentWrites {
       op === undefined
         ? onlyOf(await this.tx.entriesOf([key], readDefaults, undefined))
         : document && bytesOf(encodeDocument(document, op.definition))
-    return stored !== undefined && rights.documents?.mayRead(key, stored) === true
+    return stored !== undefined && (await rights.documents?.mayReadMigrated(key, stored)) === true
   }
 
   /** U12: a comparison with an unauthorized document would tell what it has. */

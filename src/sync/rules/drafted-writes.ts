@@ -120,9 +120,7 @@ export async function runDraft(
   if (refusal !== undefined) throw new ForGuest(refusal)
   const entry = onlyOf(await tx.entriesOf([key], readDefaults, undefined))
   // U12: a document that is forbidden to the guest counts as absent.
-  const found = entry !== undefined && rights.documents?.mayRead(key, entry) === true ? entry : undefined
-  if (entry !== found && draft.kind !== 'insert' && (await rights.documents?.mayReadLater(key, entry!)))
-    throw new ForGuest(new HarmonyError('TIMEOUT', `"${definition.name}" is being migrated; retry later`))
+  const found = entry !== undefined && (await rights.documents?.mayReadMigrated(key, entry)) ? entry : undefined
   const stored = before === undefined ? found : before.type === 'put' ? wholeOf(before.value) : undefined
   // Otherwise the delete of a document that was on the screen would commit without effect.
   const deletesSeen = draft.kind === 'delete' && !draft.isUnseen

@@ -22,6 +22,7 @@ import {
   type StoredTotal,
   totalIn,
   withCollection,
+  withNewerSchema,
 } from '../../collections/format/catalog.ts'
 import { indexStateIn } from '../../collections/format/index-state.ts'
 import { CatalogMemory, type KnownCatalog } from '../../collections/format/known-catalog.ts'
@@ -30,11 +31,13 @@ import { Misfits } from '../../collections/query/misfits.ts'
 import { type DeclaredIndex, type Definition, definitionsOf } from '../../collections/schema/definitions.ts'
 import { provideTextRules } from '../../collections/words/loaded.ts'
 import { textRules } from '../../collections/words/text-rules.ts'
-import { createCollections } from '../../collections/write/create.ts'
+import { changeCatalog, createCollections } from '../../collections/write/create.ts'
 import { EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { storeReads } from '../../core-ports/options.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { isRow } from '../protocol/rows.ts'
+import { EarlyDocuments } from './early-documents.ts'
+import { MigratedRows } from './migrated-rows.ts'
 
 /** What a row of collections belongs to. */
 export interface RowOwner {
@@ -55,6 +58,8 @@ const local = { ...storeReads, consistency: 'local' } as const
 export class HostDocuments {
   readonly definitions: readonly Definition[]
   readonly misfits: Misfits
+  readonly migrated = new MigratedRows()
+  readonly early = new EarlyDocuments()
   /** As in `SpaceDocuments`. */
   readonly isBuildStuck: () => boolean
   private readonly core: Data
@@ -108,6 +113,21 @@ export class HostDocuments {
     this.totals = totals
     this.memory.newest = known
     if (before === undefined || !haveSameNumbers(before.catalog, known.catalog)) this.numbering = {}
+    if (!this.isBuilt) return
+    this.migrated.clear()
+    this.early.clear()
+  }
+
+  /**
+   * The builder migrates one collection after the other. This begins the migration of those that
+   * wait for their turn, as their first write would, so that U24 holds for them.
+   * @throws As `load`.
+   */
+  async beginMigrations(): Promise<void> {
+    const catalog = this.known?.catalog
+    if (catalog === undefined || withVersions(catalog, this.definitions) === catalog) return
+    await changeCatalog(this.core, newest => withVersions(newest, this.definitions))
+    await this.load()
   }
 
   private get known(): KnownCatalog | undefined {
@@ -176,6 +196,15 @@ export class HostDocuments {
   }
 }
 
+/** Returns the same object if no collection has an older version than its definition. */
+const withVersions = (catalog: Catalog, definitions: readonly Definition[]): Catalog =>
+  definitions
+    .filter(({ name, key, version }) => {
+      const collection = collectionIn(catalog, name)
+      return collection?.key === key && collection.version < version
+    })
+    .reduce(withNewerSchema, catalog)
+
 /** Whether every number that both catalogs use has the same meaning in both. */
 function haveSameNumbers(a: Catalog, b: Catalog): boolean {
   const inA = new Map(numbersOf(a))
@@ -193,7 +222,11 @@ const numbersOf = ({ collections }: Catalog): readonly (readonly [number, string
  * Whether queries can use the index later, and not yet. Guests of 0.4 await the whole migration.
  */
 export const isPending = (collection: StoredCollection, index: DeclaredIndex): boolean =>
-  collection.isMigrating || ['absent', 'building', 'stale'].includes(indexStateIn(collection, index))
+  collection.isMigrating || isIncomplete(collection, index)
+
+/** Whether the index will get further entries, for documents that are stored already. */
+export const isIncomplete = (collection: StoredCollection, index: DeclaredIndex): boolean =>
+  ['absent', 'building', 'stale'].includes(indexStateIn(collection, index))
 
 /**
  * The catalog as guests see it: the collections of the rules. They get no indexes for references,

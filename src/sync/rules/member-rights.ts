@@ -16,6 +16,8 @@ import { ReadRights } from './read-rights.ts'
 /** Opens all documents, even of collections that the rules lack: the replica has those too. */
 class AllDocuments extends DocumentRights {
   override mayRead = (): boolean => true
+  /** The rows are the same as in the replica. */
+  protected override dueIn = (): undefined => undefined
   /** The catalog is the same as in the replica. */
   protected override readonly openIn = () => ({})
 }

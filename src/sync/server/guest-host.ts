@@ -278,7 +278,13 @@ export class GuestHost implements OpenRoom {
     } catch {
       // The guard tries again, and reports what is wrong.
     }
+    await this.beginMigrations()
     this.keepBuilding(documents)
+  }
+
+  /** The builder writes the same versions later, and reports what keeps it from that. */
+  private async beginMigrations(): Promise<void> {
+    if (!this.isClosed) await this.documents!.beginMigrations().catch(() => {})
   }
 
   /**
@@ -293,6 +299,8 @@ export class GuestHost implements OpenRoom {
 
   private async loadDocuments(): Promise<void> {
     await this.documents!.load()
+    // An import may have brought older collections.
+    if (this.isAdmitting) await this.beginMigrations()
     // A query lets the host build what its rules declare and the catalog does not have yet.
     const collections = this.db.collections as Readonly<Record<string, { find(query: object): Promise<unknown> }>>
     for (const { name } of this.documents!.definitions) {

@@ -1,6 +1,7 @@
 /** Executes the reads of one guest on its host, each from one snapshot of the database. */
 import { concatBytes, keySuccessor } from '../../base/bytes.ts'
 import { HarmonyError } from '../../base/errors.ts'
+import { isRewritten } from '../../collections/format/index-state.ts'
 import { catalogKey, fitKeyOf, prefixOf } from '../../collections/format/layout.ts'
 import { EntryPacker, EntryReader, type PackedEntries } from '../../core-ports/entries.ts'
 import { valueBytesMax } from '../../core-ports/limits.ts'
@@ -122,7 +123,7 @@ export class GuestReads {
     try {
       for (let i = 0; i < keys.length; i += keysAtOnce) {
         const some = keys.slice(i, i + keysAtOnce)
-        const found = await this.core.getMany(some, options)
+        const found = await migratedFor(documents, await this.core.getMany(some, options))
         const part = documents.reduce((left, rights) => rights.visible(some, left), found)
         parts.push(fitting.size === 0 ? part.bytes : withRowsAt(fitting, some, part))
         bytes += part.bytes.length
@@ -166,6 +167,16 @@ export class GuestReads {
       const ofRange = range.from && isRow(range.from) ? this.documents?.ownerOf(range.from) : undefined
       const owner = follow ? ofRange : undefined
       const rest = !after ? range : reverse ? { ...range, to: after } : { ...range, from: keySuccessor(after) }
+      // The guest has planned with a catalog from before the migration, and would drop the rows.
+      if (catalog && ofRange !== undefined && !isRewritten(ofRange.collection) && !keep)
+        return {
+          type: 'page',
+          version: numberOf(state),
+          state: at.state,
+          done: true,
+          last: undefined,
+          entries: noCatalog(),
+        }
       const alike = allowed.map(documents => documents.alikeOwnerOf(rest)).find(Boolean)
       // Without the catalog, a first request is repeated in one state, with a check of the index.
       const isPlannable =
@@ -181,16 +192,23 @@ export class GuestReads {
         limit,
         continuation: after && { snapshot: state.name, after },
       }
-      const { entries, done, last } = await (alike
+      const {
+        entries: stored,
+        done,
+        last,
+      } = await (alike
         ? alikePage(this.stateOf(state, allowed), alike.collection, { ...scan, ...rest })
         : this.core.scan(scan))
+      const entries = await migratedFor(allowed, stored)
       let number = at.state
       if (!isKept && (!done || keep)) {
         number = this.states.keep(state, true)
         isKept = true
       }
-      // An entry that an earlier build has left behind may lead to a document outside the scope.
-      const followed = owner?.index?.empties ? allowed.reduce((left, one) => one.followedIn(left), entries) : entries
+      // An entry that an earlier build has left behind may lead to a document outside the scope. So
+      // may one from before a migration.
+      const mayLeadOut = owner?.index?.empties || (owner?.index !== undefined && entries !== stored)
+      const followed = mayLeadOut ? allowed.reduce((left, one) => one.followedIn(left), entries) : entries
       const visible = cuts.reduce((left, cut, i) => cut.visibleIn(left, keysOnly && i === cuts.length - 1), followed)
       return { type: 'page', version: numberOf(state), state: number, done, last, entries: visible }
     } finally {
@@ -258,6 +276,19 @@ export class GuestReads {
 }
 
 const newest: CoreReadOptions = { consistency: 'linearizable', maxStalenessMs: 0, timeoutMs: readMs, isWhole: true }
+
+async function migratedFor(allowed: readonly DocumentRights[], stored: PackedEntries): Promise<PackedEntries> {
+  let entries = stored
+  for (const rights of allowed) entries = await rights.migrated(entries)
+  return entries
+}
+
+/** An answer to a first request that makes the guest plan again. */
+function noCatalog(): PackedEntries {
+  const packer = new EntryPacker()
+  packer.absent()
+  return packer.finish()
+}
 
 /** The bytes of these entries, with an empty row for each of the chosen keys. */
 function withRowsAt(chosen: ReadonlySet<Uint8Array>, keys: readonly Uint8Array[], entries: PackedEntries): Uint8Array {

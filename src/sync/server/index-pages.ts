@@ -6,7 +6,7 @@ import { misfitsIn } from '../../collections/query/misfits.ts'
 import type { Remembered } from '../../collections/query/state.ts'
 import { EntryPacker, EntryReader } from '../../core-ports/entries.ts'
 import type { CorePage, PeekedRange } from '../../core-ports/ports.ts'
-import { readableEntries } from '../rules/alike-indexes.ts'
+import { allAllow, readableEntries } from '../rules/alike-indexes.ts'
 import type { DocumentRights } from '../rules/document-rights.ts'
 import type { RowOwner } from '../rules/host-documents.ts'
 
@@ -23,7 +23,7 @@ const documentBytesMax = 1024 * 1024
 /** Whether the owner's index holds each readable document. A hidden one makes no difference. */
 export async function holdsAll(state: GuestState, { collection, index }: RowOwner): Promise<boolean> {
   for await (const row of misfitsIn(state, { collection, index: index!, isPlanned: false }, state.remembered))
-    if (state.allowed.every(rights => rights.mayRead(row.key(), row))) return false
+    if (await allAllow(state.allowed, row.key(), row)) return false
   return true
 }
 

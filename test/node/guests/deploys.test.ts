@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { HarmonyError } from '../../../src/base/errors.ts'
 import { Background } from '../../../src/collections/maintenance/background.ts'
-import { IndexBuilder } from '../../../src/collections/maintenance/builder.ts'
 import { DocumentRights } from '../../../src/sync/rules/document-rights.ts'
 import { until } from '../../released/board-content.ts'
 import { Site } from '../../released/board-site.ts'
@@ -53,23 +52,18 @@ describe('outdatedCalls', () => {
 })
 
 describe('during a long migration', () => {
-  it('the edit of a guest waits for its document', async () => {
-    const app = await start()
-    const finish = await app.deploySlowly()
-    const looks = vi.spyOn(DocumentRights.prototype, 'mayReadLater')
-    const draft = (await app.page(1)).draft.notes.update('own', { text: 'typed' })
-    await until('the host has deferred it', () => looks.mock.settledResults.some(({ value }) => value === true))
-    finish()
-    await draft.committed
-    expect(await app.text()).toBe('typed')
-  })
-
-  it('that edit is refused if the builder is stuck', async () => {
+  it('a guest edits, reads and deletes its document before the rules have their index', async () => {
     const app = await start()
     await app.deploySlowly()
-    vi.spyOn(IndexBuilder.prototype, 'isStuck').mockReturnValue(true)
-    const draft = (await app.page(1)).draft.notes.update('own', { text: 'typed' })
-    await expect(draft.committed).rejects.toMatchObject({ cause: { code: 'ABSENT' } })
+    await (await app.page(1)).draft.notes.update('own', { text: 'typed' }).committed
+    const { notes } = (await app.page(2)).collections
+    const live = notes.liveOne('own')
+    live.subscribe(() => {})
+    expect(await live.ready).toEqual({ id: 'own', user: ada, text: 'typed' })
+    expect(await notes.get('foreign')).toBeUndefined()
+    await notes.delete('own')
+    expect(await app.text()).toBeUndefined()
+    await expect.poll(() => live.current).toBeNull()
   })
 
   const query = { where: { user: ada } }
@@ -86,6 +80,10 @@ describe('during a long migration', () => {
   const reads: Record<string, (db: App) => Promise<unknown>> = {
     find: db => db.collections.notes.find(query),
     transaction: db => db.transaction(tx => tx.collections.notes.find(query)),
+    'updateMany in batches': async ({ collections: { notes } }) => {
+      await notes.updateMany(query, { text: 'changed' }, { atomic: false })
+      return notes.find({ where: { user: ada, text: 'changed' } })
+    },
   }
   it.for(Object.keys(reads))('an allowed %s is planned again at its end', async name => {
     const app = await start()

@@ -96,7 +96,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'an intent edits a document that its guest may not read',
     file: 'src/sync/rules/drafted-writes.ts',
-    edits: [[' && rights.documents?.mayRead(key, entry) === true', '']],
+    edits: [[' && (await rights.documents?.mayReadMigrated(key, entry))', '']],
     run: 'secrets',
   },
   {
@@ -108,7 +108,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'U19 a page of an alike index has the entries of hidden documents',
     file: 'src/sync/rules/alike-indexes.ts',
-    edits: [[' && allowed.every(rights => rights.mayRead(key, row))', ' && allowed']],
+    edits: [[' && (await allAllow(allowed, key, row))', ' && allowed']],
     run: 'plans',
   },
   {
@@ -138,7 +138,7 @@ export const guestMutations: readonly GuestMutation[] = [
   {
     name: 'U19 a read tells that an index cannot hold a hidden document',
     file: 'src/sync/server/index-pages.ts',
-    edits: [['state.allowed.every(rights => rights.mayRead(row.key(), row))', 'row']],
+    edits: [['await allAllow(state.allowed, row.key(), row)', 'row']],
     run: 'plans',
   },
   {

@@ -6,6 +6,7 @@ import { concatBytes } from '../../../src/base/bytes.ts'
 import { collection } from '../../../src/collections/define.ts'
 import { behindAll, prefixOf } from '../../../src/collections/format/layout.ts'
 import { collectionLayer } from '../../../src/collections/layer.ts'
+import { dropField } from '../../../src/collections/migrations/define.ts'
 import { decodeKey, encodeKey } from '../../../src/core-ports/encoding/key.ts'
 import { timeoutMsDefault } from '../../../src/core-ports/options.ts'
 import { unpackBatches } from '../../../src/core-ports/watch-batches.ts'
@@ -100,6 +101,34 @@ it('has to read again after a document that only a newer HarmonyDB can decode', 
   const commit = { version: at, resync: false, ops: [op] }
   expect(await rights.readable([commit], () => true)).toEqual([{ version: at, resync: true, ops: [] }])
   await core.close()
+})
+
+it('U24 reads again after a commit with an outdated document of its own, and of no other', async () => {
+  const core = await openLoneCore()
+  const schema = z.object({ id: z.string(), owner: z.string() })
+  const shared = { key: 'id', indexes: { byOwner: ['owner'] } } as const
+  const before = collection({ ...shared, schema: schema.extend({ remark: z.string() }) })
+  const db = createDatabase(core, undefined, { collections: collectionLayer({ notes: before }) })
+  await db.collections.notes.insert({ id: 'first', owner: 'bob', remark: '' })
+  const all = { from: Uint8Array.of(0x60), to: Uint8Array.of(0x61) }
+  const watch = await core.watch({ ranges: [all], since: undefined, timeoutMs: timeoutMsDefault })
+  for (const owner of ['ada', 'bob']) await db.collections.notes.insert({ id: owner, owner, remark: 'dropped' })
+  const commits = unpackBatches(await watch.next())
+  const documents = new HostDocuments(core, {
+    notes: collection({ ...shared, schema, migrations: { 2: [dropField('remark')] } }),
+  })
+  await documents.load()
+  await documents.beginMigrations()
+  const rights = new DocumentRights(documents, [{ notes: { byOwner: ['ada'] } }])
+  // The beginning of the migration changes what is readable.
+  expect(await rights.readable(unpackBatches(await watch.next()), () => true)).toMatchObject([{ resync: true }])
+  // As if the documents had come after it. Earlier commits are never sent.
+  vi.spyOn(documents, 'rightFrom').mockResolvedValue(0)
+  expect(await rights.readable(commits, () => true)).toMatchObject([
+    { resync: true, ops: [] },
+    { resync: false, ops: [] },
+  ])
+  await db.close()
 })
 
 it('is not told to wait for a unique index that two documents contradict', async () => {
