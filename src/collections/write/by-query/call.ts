@@ -130,7 +130,7 @@ export class QueryCall {
       const options = inState(patience.options, await snapshot)
       const state = { source, options, lock: undefined, catalogs: space.catalogs, isOne: false }
       return selectedIn(state, this.definition, this.write).catch(error => {
-        // The plan is from an earlier state. This one may have the index that a host's rules demand.
+        // The plan is from an earlier state. This one may have the index that the rules demand.
         if (!isHarmonyError(error, 'FORBIDDEN') || source.snapshot === snapshot) throw error
         return selectIn(source.snapshot)
       })
