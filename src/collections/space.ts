@@ -18,6 +18,7 @@ import type { RangeCheck } from '../raft-group/state-machine/command.ts'
 import { hasFound } from '../raft-group/versioned.ts'
 import { intendedEdit, queryIntentOf } from './drafted/intended.ts'
 import { documentNames } from './drafted/recent-documents.ts'
+import { isReplaced } from './drafted/replaced-write.ts'
 import { collectionIn, emptyCatalog } from './format/catalog.ts'
 import { CatalogMemory, type KnownCatalog, outdatedIn } from './format/known-catalog.ts'
 import { encoded } from './format/values.ts'
@@ -35,7 +36,7 @@ import type { QueryWrite } from './write/by-query/query-write.ts'
 import { heldPauseMs, type PlannedWrite } from './write/change.ts'
 import type { Edit } from './write/edits.ts'
 import type { Intent } from './write/intent.ts'
-import type { WriteOrder } from './write/order.ts'
+import type { PlacedWrite, WriteOrder } from './write/order.ts'
 import { ReservedValues } from './write/reserved-values.ts'
 import { UnbuiltUnique } from './write/unbuilt-unique.ts'
 import type { WriteTarget } from './write/write.ts'
@@ -197,14 +198,22 @@ export class CollectionSpace {
 
   /** As `SpaceAccess.placeAmongDrafts`. @param edits Returns undefined while they are unknown. */
   placeOf(
-    { collection, timeoutMs, isInner, isByQuery }: Omit<DirectWrite, 'documents'>,
+    definition: Definition,
+    { timeoutMs, isInner, isByQuery, fail }: PlacedWrite,
     edits: () => readonly Edit[] | undefined,
   ): DirectWritePlace | undefined {
+    const collection = definition.name
     const documents = () => {
       const ids = edits()?.map(({ id }) => id)
       return ids && documentNames(collection, ids)
     }
-    return this.placeAmongDrafts({ collection, timeoutMs, isInner, isByQuery, documents })
+    const isReplacedBy: DirectWrite['isReplacedBy'] = drafts =>
+      (edits() ?? []).some(edit =>
+        [...documentNames(collection, [edit.id])].some(
+          name => drafts.has(name) && isReplaced(definition, edit, drafts.get(name)!),
+        ),
+      )
+    return this.placeAmongDrafts({ collection, timeoutMs, isInner, isByQuery, documents, isReplacedBy, fail })
   }
 
   /** Undefined if this database has to select the documents itself. */

@@ -119,11 +119,15 @@ export interface DirectWrite {
   readonly isByQuery: boolean
   /** As `DraftDocuments.nameOf`. Undefined for a write by query, and while a schema runs. */
   documents(): ReadonlySet<string> | undefined
+  /** Whether these drafts, by document, are known to replace its effect if they run later. */
+  isReplacedBy(drafts: ReadonlyMap<string, readonly DecodedDraft[]>): boolean
+  /** Only for a write that has not been sent. */
+  fail(error: HarmonyError): void
 }
 
 /** The place of such a write among the built-in drafts of its documents. */
 export interface DirectWritePlace {
-  /** Resolves when the write may go on, at the latest when its time is over. Undefined: it may. */
+  /** Resolves when the write may go on, or has failed. Undefined: it may go on. */
   earlier(): Promise<void> | undefined
   /** An asynchronous schema has made its documents known. */
   onNamed(): void

@@ -2,23 +2,28 @@
  * Gives a direct write its place among the built-in drafts of its documents.
  *
  * K33 A direct write waits for the earlier built-in drafts of its documents, and later ones wait
- *     for it. A connected write keeps at least half of its time for itself. A mutator may write
- *     any document, so it waits for each earlier write that waits for drafts.
+ *     for it. A connected write keeps at least half of its time for itself, unless the drafts are
+ *     known to replace its effect. A mutator may write any document, so it waits for each earlier
+ *     write that waits for drafts.
  *
  *   wait                          ends early when
- *   of a write for drafts         a draft is stuck, or the database closes
- *                                 half of the time is over that it had left when it was connected
- *                                 a write that is queued behind it is inner, or has used up that half
+ *   of any write for drafts       a draft is stuck, or a write that is queued behind it is inner
  *                                 its time is over during an outage: it then fails as any write does
+ *   of one that is not replaced   no tab sends the drafts, or the database closes
+ *                                 half of the time is over that it had left when it was connected
+ *                                 a write that is queued behind it goes on after that half
+ *   of one that is replaced       it fails unsent: its time is over, or a write behind it goes on
  *   of a draft for a write        the function or the schema of that write stalls, or that of a write
  *                                 ahead of it: either may be waiting for a draft
  *                                 a later write has waited for a quarter of its time
  */
 
 import type { ClusterStatus } from '../../api/types.ts'
+import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
 import { type DirectWrite, type DirectWritePlace, stalledMs } from '../../database/collection-layer.ts'
+import type { DecodedDraft } from '../../database/draft-format/types.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Call } from '../life/call.ts'
 import { holdOf } from '../life/machine.ts'
@@ -35,6 +40,11 @@ export interface DirectOrderHost {
 
 /** In the place of a document and its collection. Such a hold concerns no built-in draft. */
 const mutators = ''
+/** The clock of timeouts may stand still just before the end of a write's time. */
+const recheckMsMin = 50
+
+const behindDrafts =
+  'earlier drafts would replace this write, and were not committed in time; it was not sent. Retry, or write it with db.draft'
 
 class Write {
   readonly call: DirectWrite
@@ -63,6 +73,17 @@ class Write {
   mayWrite(target: Target | undefined): boolean {
     return target?.collection === this.call.collection && this.documents?.has(target.name) !== false
   }
+
+  /** Whether its pending drafts are known to replace its effect, if it overtakes them. */
+  get isReplaced(): boolean {
+    const drafts = new Map<string, DecodedDraft[]>()
+    for (const { target, decoded, isDecided } of this.earlier) {
+      if (isDecided) continue
+      if (!drafts.has(target!.name)) drafts.set(target!.name, [])
+      drafts.get(target!.name)!.push(decoded!)
+    }
+    return drafts.size > 0 && this.call.isReplacedBy(drafts)
+  }
 }
 
 export class DirectOrder {
@@ -75,6 +96,8 @@ export class DirectOrder {
   private isOutage = false
   /** The id of a draft that holds up all others, until it is decided or the connection changes. */
   private stuck: string | undefined
+  /** Likewise, of one that no tab is sending. It will be sent, and no write can be its cause. */
+  private unsent: string | undefined
   private cancelWatch: Cancel | undefined
 
   constructor(host: DirectOrderHost) {
@@ -86,7 +109,7 @@ export class DirectOrder {
     const { life, clock } = this.host
     const write = new Write(call, timeoutClock(clock).now() + call.timeoutMs)
     this.writes.add(write)
-    if (call.isInner) this.hurry(write)
+    if (call.isInner) for (const one of this.chainTo(write)) this.release(one)
     else if (!call.isByQuery && life.state.documents.size > 0) {
       write.earlier = life.state.undecided.all.filter(({ target }) => write.mayWrite(target))
       if (write.earlier.length > 0) this.waiting.set(write, new Promise(resolve => (write.goOn = resolve)))
@@ -126,7 +149,7 @@ export class DirectOrder {
     const isOutage = health === 'no-quorum' || health === 'electing'
     if (isOutage !== this.isOutage) {
       this.isOutage = isOutage
-      this.stuck = undefined
+      this.stuck = this.unsent = undefined
       for (const write of this.writes) if (write.cancelTimer !== undefined) this.limit(write)
     }
     this.review()
@@ -135,22 +158,28 @@ export class DirectOrder {
   /** Call it when a draft is decided, or may be held for another reason. */
   review(): void {
     if (this.waiting.size === 0) return
-    const [pending, blocked] = [this.host.life.state.undecided.added, this.blocked()]
+    const { undecided, database } = this.host.life.state
+    const [pending, blocked] = [undecided.added, this.blocked()]
     for (const write of this.waiting.keys()) {
       const { earlier } = write
       while (earlier.length > 0 && !pending.has(earlier.at(-1)!)) earlier.pop()
       const last = earlier.at(-1)
       if (last === undefined || blocked.has(last)) this.release(write)
+      else if (database !== 'open' && !write.isReplaced) this.hurry(write)
+      else if (this.isPending(this.unsent) && !write.isReplaced) this.release(write)
     }
     this.watch()
+  }
+
+  private isPending(id: string | undefined): boolean {
+    return id !== undefined && this.host.life.state.drafts.get(id)?.isDecided === false
   }
 
   /** The drafts that will not be sent soon, even with a connection. */
   private blocked(): ReadonlySet<Call> {
     const { state } = this.host.life
     const { all, added } = state.undecided
-    const stuck = this.stuck === undefined ? undefined : state.drafts.get(this.stuck)
-    if (state.database !== 'open' || stuck?.isDecided === false) return added
+    if (this.isPending(this.stuck)) return added
     const at = all.findIndex(draft => {
       const hold = holdOf(state, draft)
       return hold === 'away' || hold === 'unknown' || (hold === 'offline' && !this.isOutage)
@@ -174,7 +203,7 @@ export class DirectOrder {
         const isSentElsewhere = isStill() && !suspect!.isRunning && (await outbox.isHolderAlive?.(stalledMs))
         if (this.cancelWatch !== cancel) return
         this.cancelWatch = undefined
-        if (isStill() && !isSentElsewhere) this.stuck = suspect!.id
+        if (isStill() && !isSentElsewhere) this[suspect!.isRunning ? 'stuck' : 'unsent'] = suspect!.id
         this.review()
       })
       this.cancelWatch = cancel
@@ -196,9 +225,16 @@ export class DirectOrder {
     const leftMs = Math.max(0, write.untilMs - timeoutClock(clock).now())
     write.cancelTimer?.()
     const release = (): void => this.release(write)
+    const overtake = (): void => {
+      const restMs = write.untilMs - timeoutClock(clock).now()
+      if (!write.isReplaced) this.hurry(write)
+      else if (restMs <= 0) this.fail(write)
+      // The drafts that replace it may be decided long before the others.
+      else write.cancelTimer = clock.after(Math.min(Math.max(restMs, recheckMsMin), stalledMs), overtake, release)
+    }
     const admit = (): void => {
       this.admitAhead(write)
-      write.cancelTimer = clock.after(leftMs / 4, () => this.hurry(write), release)
+      write.cancelTimer = clock.after(leftMs / 4, overtake, release)
     }
     // The clock of timeouts stands still during an upload, which may be that of a draft.
     write.cancelTimer = this.isOutage
@@ -216,10 +252,18 @@ export class DirectOrder {
 
   /** Ends the wait of this write, and of those that it is queued behind. */
   private hurry(write: Write): void {
-    if (this.waiting.size > 0) for (const one of this.chainTo(write)) this.release(one)
+    for (const one of this.chainTo(write))
+      if (one.isReplaced) this.fail(one)
+      else this.release(one)
   }
 
-  private chainTo(write: Write): ReadonlySet<Write> {
+  private fail({ call }: Write): void {
+    call.fail(this.host.life.state.database === 'open' ? new HarmonyError('TIMEOUT', behindDrafts) : databaseClosed())
+  }
+
+  /** This write and those that it is queued behind. Empty if no write waits for drafts. */
+  private chainTo(write: Write): Iterable<Write> {
+    if (this.waiting.size === 0) return []
     const all = [...this.writes]
     return chained(all.slice(0, all.indexOf(write) + 1).reverse(), one => one === write)
   }
