@@ -5,7 +5,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
 import type { PlacedBatch, RejectedItem } from '../../core-ports/merge-batch.ts'
-import { verdictRow } from '../../core-ports/merge-verdicts.ts'
+import { isUnrelated, verdictRow } from '../../core-ports/merge-verdicts.ts'
 import { storeReads } from '../../core-ports/options.ts'
 import { collectionName, prefixIn } from '../../core-ports/own-batches.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
@@ -39,7 +39,5 @@ export async function noteVerdicts(
   }
 }
 
-/** Any other database on a witness passes for a fork, so only common commits tell of a relation. */
-export const hasVerdicts = ({ forks = [] }: PlacedBatch, rejected: readonly RejectedItem[]): boolean =>
-  forks.every(({ shared }) => shared.every(at => at === 0)) &&
-  rejected.some(({ refusal }) => refusal?.code === 'EXISTS')
+export const hasVerdicts = (batch: PlacedBatch, rejected: readonly RejectedItem[]): boolean =>
+  isUnrelated(batch) && rejected.some(({ refusal }) => refusal?.code === 'EXISTS')

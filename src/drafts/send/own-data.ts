@@ -8,7 +8,7 @@
 import { HarmonyError } from '../../base/errors.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
 import { historyIn } from '../../core-ports/conflicts.ts'
-import { verdictRow } from '../../core-ports/merge-verdicts.ts'
+import { type VerdictOwner, verdictRow } from '../../core-ports/merge-verdicts.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { rawRows } from '../../core-ports/own-row.ts'
 import type { StatusSnapshot } from '../../core-ports/ports.ts'
@@ -64,7 +64,7 @@ export async function runChecked(
   const isOnDropped = isOfDropped(call, run.status)
   if (isOnDropped && (seenBy(call.id)!.hasDocument || call.defaults.base.isOnStored)) throw dropped()
   await run.write()
-  await assertNoVerdict(tx, run.status, run.checked)
+  await assertNoVerdict(tx, verdictOwnersOf(call, run.status), run.checked)
   // A screen shows dropped data for a moment longer, and a mutator of that time has never run on
   // them. Of the room's rows, its user has seen only those that the drafts before it have written.
   const isUnchecked = isOnDropped && call.isOfApp && call.defaults.base.isOnStored === undefined
@@ -81,14 +81,24 @@ export async function changesStored(tx: CoreTransaction, dataIn: DataIn, isDraft
   return false
 }
 
+/** The peer as it is now, and as it was when it merged the data of this draft. */
+function verdictOwnersOf({ id }: Call, { cluster, draftData }: StatusSnapshot): readonly VerdictOwner[] {
+  const history = seenBy(id)?.history
+  const former = (draftData?.merges ?? []).filter(
+    ({ self, clusterId, origins }) =>
+      (self !== cluster.self || clusterId !== cluster.clusterId) && origins.some(one => historyIn(one) === history),
+  )
+  return [cluster, ...former]
+}
+
 /**
  * D41. Call it after the draft has run. It may throw for an earlier draft of the transaction, too:
  * D20 then runs this one by itself.
  * @throws ABSENT, which refuses the draft, and the errors of a read.
  */
-async function assertNoVerdict(tx: CoreTransaction, { cluster }: StatusSnapshot, checked: Set<object>) {
+async function assertNoVerdict(tx: CoreTransaction, owners: readonly VerdictOwner[], checked: Set<object>) {
   const rows = tx.parts.flatMap(({ ref, writes }) =>
-    writes.ops.filter(op => !checked.has(op)).map(({ key }) => verdictRow(cluster, ref.name, key)),
+    writes.ops.filter(op => !checked.has(op)).flatMap(({ key }) => owners.map(one => verdictRow(one, ref.name, key))),
   )
   if (await hasAny(tx, rows)) {
     const reason = "it changes this device's version of a document, and the room has kept its own in a merge"

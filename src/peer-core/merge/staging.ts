@@ -37,6 +37,7 @@ import { membershipOf } from '../../cluster/peer-types.ts'
 import { catalogRow } from '../../core-ports/backup-rows.ts'
 import { formerOf } from '../../core-ports/link.ts'
 import type { MergeBatch, PlacedBatch, RejectedItem } from '../../core-ports/merge-batch.ts'
+import { isUnrelated } from '../../core-ports/merge-verdicts.ts'
 import { watermarkIn, watermarkRow } from '../../core-ports/merge-watermark.ts'
 import { readDefaults } from '../../core-ports/options.ts'
 import { formerPages, type OwnState, ownBatches, prefixIn } from '../../core-ports/own-batches.ts'
@@ -60,7 +61,10 @@ export interface StagingHost {
   readonly gate: WriteGate
   readonly directory: Directory
   readonly random: Random
-  readonly room: Pick<Room, 'fate' | 'link' | 'needsProof' | 'isRelated' | 'isEmptied' | 'noted' | 'noteCopy'>
+  readonly room: Pick<
+    Room,
+    'fate' | 'link' | 'needsProof' | 'isRelated' | 'isEmptied' | 'noted' | 'noteCopy' | 'noteMerge'
+  >
   onChange(): void
   report(error: HarmonyError): void
 }
@@ -324,6 +328,7 @@ export class Staging {
         const host = { core, life, isAlone: this.isAlone, former: formerOf(room.link) }
         const comparison = new Comparison(host, current, fate === 'prove')
         const batch = await comparison.nextBatch(from)
+        if (batch !== undefined && isUnrelated(batch)) await room.noteMerge(current.origin)
         if (batch !== undefined) return batch
         if (await comparison.isOfCopy()) await room.noteCopy()
         // The caller of such a join gets no list of conflicts.

@@ -3,8 +3,8 @@
  * value, and the last one counts. Releases before 0.3 ignore the file.
  *
  * `compress` is a record of its own before the last one, because 0.4 refuses an unknown option. So
- * are the other `Links`, the passages, the discards and `sought`, in a list of one element. They
- * hold only for the record that follows them. Without a link, that is a record which is no value.
+ * are the other `Links`, the passages, discards and merges, and `sought`, in a list of one element.
+ * They hold only for the record that follows them. Without a link, that record is no value.
  */
 
 import type { LinkJoinOptions } from '../../api/types.ts'
@@ -12,6 +12,7 @@ import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import type { RoomHash } from '../../cluster/life/home.ts'
 import { decodeValue } from '../../core-ports/encoding/value-decode.ts'
 import { encodeValue } from '../../core-ports/encoding/value-encode.ts'
+import type { PastMerge } from '../../core-ports/merge-verdicts.ts'
 import { linkFile } from '../../peer-files/files.ts'
 import type { Directory } from '../../platform.ts'
 import { RecordFile, removeFile, TaskQueue } from '../record-file.ts'
@@ -54,7 +55,7 @@ export interface Discard {
   readonly generation: number
 }
 
-type Stored = Links & Partial<Pick<LinkFile, 'passages' | 'discards' | 'sought'>>
+type Stored = Links & Partial<Pick<LinkFile, 'passages' | 'discards' | 'merges' | 'sought'>>
 
 const noLink = Uint8Array.of(0xff)
 
@@ -66,6 +67,7 @@ export class LinkFile {
   /** `save` stores these, too. */
   passages: readonly Passage[] = []
   discards: readonly Discard[] = []
+  merges: readonly PastMerge[] = []
   /** The room that `serve` may not found, and has not joined yet. */
   sought: string | undefined
   /** The links as of the last call, which may not be durable yet. */
@@ -88,10 +90,11 @@ export class LinkFile {
       if (typeof value === 'boolean') this.compress = value
       else if (Array.isArray(value)) others = value[0]
       else {
-        const { passages = [], discards = [], sought, ...links } = others
+        const { passages = [], discards = [], merges = [], sought, ...links } = others
         this.links = { ...links, remembered: value as Remembered | undefined }
         this.passages = passages
         this.discards = discards
+        this.merges = merges
         this.sought = sought
         others = {}
       }
@@ -121,9 +124,9 @@ export class LinkFile {
   }
 
   private recordsOf(links: Links): readonly Uint8Array[] {
-    const { passages, discards, sought, compress } = this
+    const { passages, discards, merges, sought, compress } = this
     const notes = { ...(passages.length > 0 && { passages }), ...(discards.length > 0 && { discards }) }
-    return recordsOf({ ...links, ...notes, ...(sought && { sought }) }, compress)
+    return recordsOf({ ...links, ...notes, ...(merges.length > 0 && { merges }), ...(sought && { sought }) }, compress)
   }
 }
 

@@ -352,6 +352,69 @@ describe('a merge', () => {
     expect([await w.room(), w.listed()]).toEqual([merged, allRefused])
   })
 
+  /** The phone has merged. Its drafts wait, and one of them edits a note that was added. */
+  async function mergedWithDrafts(seed: string, offlineMs = 0) {
+    const w = await merging(seed)
+    w.queue.isHeld = true
+    w.phone.db.mutate.hold!('')
+    w.phone.db.draft.notes.update('own', { text: 'edit' })
+    await w.edit()
+    await w.cluster.advance(offlineMs)
+    w.cluster.heal()
+    await w.cluster.run(w.joining)
+    await w.cluster.advance(5000)
+    expect(w.listed()).not.toContain('ABSENT')
+    return w
+  }
+
+  test.each([
+    { how: 'a move', offlineMs: 0, moves: 1 },
+    { how: 'two moves', offlineMs: 0, moves: 2 },
+    { how: 'a move, if the data had come back', offlineMs: 20_000, moves: 1 },
+  ])('keeps its verdict over a crash and $how', async ({ how, offlineMs, moves }) => {
+    const { cluster, laptop, phone, ...w } = await mergedWithDrafts(how, offlineMs)
+    phone.crash()
+    await phone.open()
+    for (let n = 0; n < moves; n++) {
+      await cluster.advance(5000)
+      await cluster.run(phone.db.cluster.join(await cluster.run(laptop.db.cluster.move())))
+    }
+    w.queue.isHeld = false
+    await cluster.advance(30_000)
+    expect([await w.room(), w.listed()]).toEqual([`${untouched} own=edit same=`, allRefused])
+  })
+
+  test('keeps its verdict over a recovery', async () => {
+    const { cluster, laptop, phone, ...w } = await mergedWithDrafts('recovery')
+    laptop.crash()
+    await cluster.advance(5000)
+    await cluster.run(phone.db.cluster.recover({ confirmDataLoss: true }))
+    w.queue.isHeld = false
+    await cluster.advance(30_000)
+    const notes = textOf(await cluster.run(phone.db.collections.notes.find()))
+    expect([notes, w.listed()]).toEqual([`${untouched} own=edit same=`, allRefused])
+  })
+
+  test("takes an edit of what it has added, although another device's stale copy loses against that", async () => {
+    const { cluster, laptop, phone, link, ...w } = await world('stale copy')
+    const tablet = await w.device('tablet', [])
+    await cluster.run(phone.db.collections.notes.insert({ id: 'own', text: 'stale' }))
+    await cluster.run(tablet.db.cluster.join(await cluster.run(phone.db.cluster.share({ via }))))
+    await cluster.run(tablet.db.cluster.leave())
+    await cluster.run(phone.db.collections.notes.update('own', { text: 'phone' }))
+    await cluster.run(phone.db.cluster.leave())
+    w.queue.isHeld = true
+    phone.db.mutate.hold!('')
+    await cluster.run(phone.db.draft.notes.update('own', { text: 'edit' }).kept)
+    await cluster.run(phone.db.cluster.join(link, { onConflict: 'merge' }))
+    const { conflicts } = await cluster.run(tablet.db.cluster.join(link, { onConflict: 'merge' }))
+    expect(conflicts).toContainEqual(expect.objectContaining({ code: 'EXISTS', value: { id: 'own', text: 'stale' } }))
+    await cluster.run(phone.db.cluster.join(await cluster.run(laptop.db.cluster.move())))
+    w.queue.isHeld = false
+    await cluster.advance(30_000)
+    expect([await w.room(), w.listed()]).toEqual([`${untouched} own=edit`, ''])
+  })
+
   test('takes the edits of what it adds, or finds equal, beside a refused one', async () => {
     const w = await merging('added')
     for (const id of ['own', 'a', 'same']) w.phone.db.draft.notes.update(id, { text: 'edit' })
