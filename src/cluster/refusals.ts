@@ -109,6 +109,13 @@ export function forkError(code: 'ROOM_CONFLICT' | 'NO_QUORUM', maybeCommitted = 
   return new HarmonyError(code, `${fork} ${remedy}`, { maybeCommitted })
 }
 
+/** The peer repairs itself, so its requests get NO_QUORUM, too. */
+export const oldCopyError = (): HarmonyError =>
+  new HarmonyError(
+    'NO_QUORUM',
+    'this peer has found that its files are an old copy, and catches up with its room. Try again in a moment',
+  )
+
 export interface LostVote {
   readonly voter: PeerId
   /** A peer that has entries which the voter has lost. */

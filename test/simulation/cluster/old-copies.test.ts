@@ -38,6 +38,26 @@ it('a follower without what it had confirmed becomes a new member', () => {
   expect(chosen.get('k')).toBe('new 9')
 })
 
+it('its calls fail as if it were offline, both those that wait and those that meet the repair', () => {
+  const { world, chosen } = restored(1, 3, ({ status }) => status.raft.role === 'follower')
+  const { clients } = chosen.life.peer
+  const errors: unknown[] = []
+  const read = (consistency: 'linearizable' | 'local') =>
+    clients.read(
+      { consistency },
+      10_000,
+      () => {},
+      result => errors.push(result),
+    )
+  chosen.startJoin()
+  read('linearizable')
+  expect(world.runUntil(() => chosen.told.includes('paused CORRUPT'), 20_000)).toBe(true)
+  read('local')
+  world.run(100)
+  const error = { code: 'NO_QUORUM', retryable: true, message: expect.stringContaining('old copy') }
+  expect(errors).toMatchObject([error, error])
+})
+
 it.each([
   ['this build', 'the log'],
   ['this build', 'a snapshot'],
