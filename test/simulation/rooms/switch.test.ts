@@ -317,6 +317,60 @@ test.each(['mover', 'other device'])('SEAL9 a restored old room is sealed again 
   await expect(w.join('thief')).rejects.toMatchObject({ code: 'FORBIDDEN' })
 })
 
+describe('SWITCH2 a switch fails, because the witness is put back to before the move', () => {
+  /** The phone has not seen the seal. It and the laptop have a commit that the tablet lacks. */
+  async function returned(seed: string, oldRoom: 'unused' | 'used') {
+    const w = await household(seed)
+    const { laptop, phone, run, cluster } = w
+    const tablet = await w.join('tablet')
+    await cluster.advance(1000)
+    await tablet.close()
+    const putBack = w.backUp('witness')
+    await run(phone.db.put('later', 1))
+    await phone.close()
+    const next = await run(laptop.db.cluster.move())
+    // It would seal the old room again (SEAL9).
+    await laptop.close()
+    await w.restart(putBack)
+    if (oldRoom === 'used') {
+      await tablet.open()
+      await w.ready(tablet)
+      await run(tablet.db.put('other', 1))
+    }
+    cluster.isolate('phone')
+    await phone.open()
+    expect(await run(resultOrCode(phone.db.cluster.join(next, { timeoutMs: 2000 })))).toBe('TIMEOUT')
+    cluster.heal()
+    await w.until(phone, { witness: 'lost' })
+    await cluster.advance(15_000)
+    await w.reopen(phone)
+    await cluster.advance(5000)
+    const follow = async (options = {}): Promise<string> => {
+      await laptop.open()
+      await w.until(laptop, { witness: 'lost' })
+      await run(laptop.db.cluster.recover({ confirmDataLoss: true }))
+      await w.ready(laptop)
+      await run(phone.db.cluster.join(next, options))
+      return w.keysOf(phone, 'linearizable')
+    }
+    return { ...w, follow }
+  }
+
+  test('the device returns to its old room, and can switch later', async () => {
+    const { phone, ...w } = await returned('restored', 'unused')
+    expect(phone.db.cluster.status().room).toBe(decodeLink(w.link).room)
+    expect(await w.follow()).toBe('later,note,photo')
+  })
+
+  test('FORK5 it stays outside if another device has used that room, but keeps its data and can merge', async () => {
+    const { phone, ...w } = await returned('forked', 'used')
+    expect([phone.db.cluster.status().room, insideOf(phone)!.isForked]).toEqual([undefined, true])
+    expect(w.errors).toContainEqual(expect.objectContaining({ device: 'phone', code: 'ROOM_CONFLICT' }))
+    expect([await w.keysOf(phone), phone.filesWith(w.link).length > 0]).toEqual(['later,note,photo', true])
+    expect(await w.follow(merging)).toBe('later,note,photo')
+  })
+})
+
 test('a move to an address without an answer seals nothing, unless it is forced', async () => {
   const { laptop, run, cluster, ...w } = await household('mistyped')
   const other = { via: 'wss://signal.exmaple/signal' }
