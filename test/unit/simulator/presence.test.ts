@@ -1,6 +1,12 @@
 /** What the lifetime oracle demands even of a run in which any commit may be lost. */
-import { expect, it } from 'vitest'
-import { type Edit, History, type Screen, type Values } from '../../../tools/runs/lifetime/oracle/history.ts'
+import { describe, expect, it } from 'vitest'
+import {
+  type Edit,
+  History,
+  type Outcome,
+  type Screen,
+  type Values,
+} from '../../../tools/runs/lifetime/oracle/history.ts'
 import { judge } from '../../../tools/runs/lifetime/oracle/verdict.ts'
 
 const viewer = {
@@ -45,6 +51,41 @@ it.each([
 
 it('a store that has shown no data may find none', () => {
   expect(violationsOf({ lookups, screens: [screen(2, notes, 'before the eviction')] })).toEqual([])
+})
+
+describe('a waiting upsert shows its note on a device without data', () => {
+  const upsert: Edit = {
+    ...edit(3, { 'a.amount': 3 }),
+    ...{ text: 'draft upsert of a', device: 'ada', queue: 'ada', madeMs: 2, exposedMs: 2, keptMs: 2 },
+  }
+  const ending = (outcome: Outcome): Edit[] => [
+    ...[edit(1, { 'a.amount': 1 }), edit(2, { 'b.amount': 2 })],
+    { ...upsert, outcome },
+  ]
+  const screens = [screen(3, { 'a.amount': 3 })]
+
+  it.each([
+    [9, 0],
+    [2, 1],
+  ])('which proves data only after its commit at %d ms', (atMs, count) => {
+    const found = violationsOf({ edits: ending({ type: 'committed', atMs }), screens, lookups })
+    expect(found.filter(one => one.includes('finds nothing'))).toHaveLength(count)
+  })
+
+  it('and a conversion may refuse it only there, or if it was not kept', () => {
+    const reason = 'needs "visibility" as the former schema would store it, which the draft has not recorded'
+    const refused = { type: 'refused', code: 'VALIDATION', reason, hasArguments: true, atMs: 9 } as const
+    const unexplained = (facts: Partial<History>) =>
+      violationsOf({ events: new Set(['release']), ...facts }).filter(one => one.includes('nothing explains')).length
+    const withData = [screen(1, notes)]
+    const { keptMs: _, ...unkept } = { ...upsert, outcome: refused }
+    expect([
+      unexplained({ edits: ending(refused), screens: [screen(1, {})] }),
+      unexplained({ edits: [...ending(refused).slice(0, 2), unkept], screens: withData }),
+      unexplained({ edits: ending(refused), screens: withData }),
+      unexplained({ edits: ending({ ...refused, reason: 'invalid' }), screens: [screen(1, {})] }),
+    ]).toEqual([0, 0, 1, 1])
+  })
 })
 
 it('a merge must not repeat a deletion from another room', () => {

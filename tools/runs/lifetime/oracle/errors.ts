@@ -3,6 +3,7 @@ import type { Allowance } from './allowance.ts'
 import type { Excuse } from './excuses.ts'
 import { described, type Edit, type Failure, type History, inputsOf, isMeant, lacksInput } from './history.ts'
 import type { Standing } from './items.ts'
+import { hasShownData } from './presence.ts'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -53,7 +54,7 @@ export class ErrorJudge {
     yield* edit.excuses
     if (code === this.codeOfConflict(edit)) yield 'conflicting edit'
     if (this.isOvertakenByCopy(edit)) yield 'copied device'
-    if (this.hasStaleInputs(edit)) yield 'migrated update'
+    if (this.hasStaleInputs(edit) || this.lacksRecord(edit)) yield 'migrated update'
     // `migrate` needs a base, which may be missing. Steps read none.
     const needsBase = [...this.history.inferred].some(change => !edit.release.includes(change))
     if (needsBase && edit.keptMs === undefined && edit.outcome?.type === 'refused' && code === 'VALIDATION')
@@ -66,6 +67,17 @@ export class ErrorJudge {
     // A restore makes the insert pending again, and then every kind of edit depends on it (D24).
     if (isAtRisk || (creator?.device === edit.device && this.waitsAgain(creator, edit))) yield 'restored draft'
     if (isAtRisk && this.history.merging.size > 0) yield 'merged draft'
+  }
+
+  /**
+   * Whether a step's function has missed the draft's values, and may have. With the app's
+   * validator, their record needs the document on the device, and is stored when `kept` resolves.
+   */
+  private lacksRecord({ queue, madeMs, keptMs, outcome }: Edit): boolean {
+    const { history } = this
+    if (outcome?.type !== 'refused' || !outcome.reason.includes('the draft has not recorded')) return false
+    const last = history.screens.findLast(({ viewer, atMs }) => viewer.queue === queue && atMs <= madeMs)
+    return keptMs === undefined || last === undefined || !hasShownData(history, last.viewer.store, madeMs)
   }
 
   /** Whether the edit needs stored inputs, and newer code may have written their output since. */

@@ -10,8 +10,20 @@ import type { Standing } from './items.ts'
 /** The note `a` is older than any event, and no user deletes it. */
 export const hasNotes = (shown: Screen['shown']): boolean => typeof shown !== 'string' && 'a.amount' in shown
 
-export const hasShownData = ({ screens }: History, store: string, untilMs: number): boolean =>
-  screens.some(({ viewer, atMs, shown }) => viewer.store === store && atMs <= untilMs && hasNotes(shown))
+/** A waiting upsert shows that note on a device without data, too. */
+const isUpserted = ({ edits }: History, { viewer, atMs }: Screen): boolean =>
+  edits.some(
+    ({ queue, text, madeMs, outcome }) =>
+      queue === viewer.queue &&
+      text === 'draft upsert of a' &&
+      madeMs <= atMs &&
+      (outcome === undefined || atMs <= outcome.atMs),
+  )
+
+export const hasShownData = (history: History, store: string, untilMs: number): boolean =>
+  history.screens.some(
+    one => one.viewer.store === store && one.atMs <= untilMs && hasNotes(one.shown) && !isUpserted(history, one),
+  )
 
 export function* faultsOfAnswers(history: History, allowance: Allowance): Iterable<string> {
   const { screens, lookups, discarding } = history
