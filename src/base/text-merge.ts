@@ -96,7 +96,7 @@ function mergeLines(from: string, to: string, stored: string, meter: MergeMeter 
   const merged = regions.map(({ start, end, hunks }): Hunk => {
     if (hunks.length === 1) return hunks[0]!
     const isOnEmptyLines = (hunk: Hunk) => hunk.start < hunk.end && !base.slice(hunk.start, hunk.end).some(Boolean)
-    if (hunks.length === 2 && hunks.some(isOnEmptyLines))
+    if (hunks.length === 2 && hunks.every(isOnEmptyLines))
       return { start, end, items: bothTexts(hunks[0]!.items, hunks[1]!.items) }
     const side = (isMine: boolean): Lines => {
       const own = hunks.filter(hunk => hunk.isMine === isMine)
@@ -113,12 +113,12 @@ function mergeLines(from: string, to: string, stored: string, meter: MergeMeter 
 const linesOf = (text: string): Lines => text.split(/\r?\n/)
 
 /**
- * Makes one hunk of all that was typed at the end of the base. A diff takes a blank line between
+ * Makes one hunk of all that was typed below the base's text. A diff takes a blank line between
  * two new paragraphs for the base's empty last line, and the other side's text would land there.
  */
 function joinedAtEnd(base: Lines, hunks: readonly Hunk[]): readonly Hunk[] {
   const lastFilled = base.findLastIndex(Boolean)
-  const first = hunks.findIndex(({ end }) => end > lastFilled)
+  const first = hunks.findIndex(({ start }) => start > lastFilled)
   if (first < 0) return hunks
   const [{ start }, { end }] = [hunks[first]!, hunks.at(-1)!]
   return [...hunks.slice(0, first), { start, end, items: withHunks(base, hunks.slice(first), start, end) }]

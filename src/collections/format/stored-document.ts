@@ -56,3 +56,6 @@ export const someFields = (stored: StoredBytes, names: FieldNames): Fields | und
 
 /** Whether the document was written with an older schema version than this one. */
 export const isOutdated = (stored: StoredBytes, { version }: Declared): boolean => schemaVersionOf(stored) < version
+
+/** A value that fills its array. */
+export const wholeOf = (bytes: Uint8Array): StoredBytes => ({ bytes, valueFrom: 0, valueTo: bytes.length })

@@ -11,8 +11,8 @@ export const unitOf = (time: unknown): string | undefined =>
 /** Whether this output of a schema lies between the clock's readings before and after its run. */
 export function isPresentTime(time: unknown, fromMs: number | undefined, toMs: number | undefined): boolean {
   if (fromMs === undefined || toMs === undefined) return false
-  if (unitOf(time) === 'seconds')
-    return Math.floor(fromMs / 1000) <= Number(time) && Number(time) <= Math.ceil(toMs / 1000)
-  const ms = Number(new Date(time as Date))
-  return fromMs <= ms && ms <= toMs
+  const isInSeconds = unitOf(time) === 'seconds'
+  const ms = isInSeconds ? 1000 * Number(time) : Number(new Date(time as Date))
+  const stepMs = isInSeconds || (typeof time === 'string' && /:\d\d:\d\d(?!\.)/.test(time)) ? 1000 : 1
+  return Math.floor(fromMs / stepMs) <= ms / stepMs && ms / stepMs <= Math.ceil(toMs / stepMs)
 }

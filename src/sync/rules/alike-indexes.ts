@@ -78,6 +78,7 @@ interface Judge {
   mayReadMigrated(key: Uint8Array, stored: StoredBytes): Promise<boolean>
 }
 
+/** Whether each of these rights opens the row in its migrated form (U24). */
 export async function allAllow(allowed: readonly Judge[], key: Uint8Array, stored: StoredBytes): Promise<boolean> {
   for (const rights of allowed) if (!(await rights.mayReadMigrated(key, stored))) return false
   return true

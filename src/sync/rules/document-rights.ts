@@ -25,7 +25,7 @@ import {
   prefixOf,
   rowsOf,
 } from '../../collections/format/layout.ts'
-import { isOutdated, type StoredBytes, storedFields } from '../../collections/format/stored-document.ts'
+import { isOutdated, type StoredBytes, storedFields, wholeOf } from '../../collections/format/stored-document.ts'
 import { isMisfit } from '../../collections/query/misfits.ts'
 import type { DeclaredIndex, Definition } from '../../collections/schema/definitions.ts'
 import { titleOf } from '../../collections/totals/shares.ts'
@@ -315,7 +315,7 @@ export class DocumentRights {
       const { version, ops } = commit
       let readable: CoreBatch = { version, resync: true, ops: [] }
       try {
-        const outdated = ops.filter(op => op.type === 'put' && this.dueIn(op.key, wholeOf(op)) && isAsked(op.key))
+        const outdated = ops.filter(op => op.type === 'put' && this.dueIn(op.key, wholeOf(op.value)) && isAsked(op.key))
         const isReadAgain = outdated.length > 0 && (await this.opensOneOf(outdated))
         if (!isReadAgain && numbering === documents.numbering && version >= from)
           readable = this.changes(commit, isAsked)
@@ -333,7 +333,10 @@ export class DocumentRights {
    */
   private async opensOneOf(ops: readonly CoreOp[]): Promise<boolean> {
     for (const op of ops)
-      if (op.type === 'put' && (this.mayRead(op.key, wholeOf(op)) || (await this.mayReadMigrated(op.key, wholeOf(op)))))
+      if (
+        op.type === 'put' &&
+        (this.mayRead(op.key, wholeOf(op.value)) || (await this.mayReadMigrated(op.key, wholeOf(op.value))))
+      )
         return true
     return false
   }
@@ -381,7 +384,7 @@ export class DocumentRights {
         const entries = alike.length === 0 ? [] : alikeChanges(ops, collection, named, alike)
         const isReadableMisfit = (index: StoredIndex, op: CoreOp): boolean => {
           if (op.type !== 'put' || ownerOf(op) !== owner) return false
-          const stored = wholeOf(op)
+          const stored = wholeOf(op.value)
           return this.mayRead(op.key, stored) && isMisfit({ collection, index }, stored, op.key.subarray(prefixBytes))
         }
         return [
@@ -397,7 +400,7 @@ export class DocumentRights {
   private isUnauthorized(op: CoreOp, collections: ReadonlySet<RowOwner['collection']>): boolean {
     const owner = isRow(op.key) ? this.documents.ownerOf(op.key) : undefined
     if (owner === undefined || owner.index !== undefined || !collections.has(owner.collection)) return false
-    return op.type === 'delete' || !this.mayRead(op.key, wholeOf(op))
+    return op.type === 'delete' || !this.mayRead(op.key, wholeOf(op.value))
   }
 
   private changeOf(op: CoreOp, left: ReadonlySet<string>, version: number): readonly CoreOp[] {
@@ -409,7 +412,7 @@ export class DocumentRights {
         return [
           { ...op, value: catalogFor(decodeCatalog(value, 0, value.length), this.documents.definitions, this.openIn) },
         ]
-      if (this.sends(key, wholeOf(op), version)) return [op]
+      if (this.sends(key, wholeOf(op.value), version)) return [op]
     }
     const owner = this.documents.ownerOf(key)
     if (owner === undefined) return []
@@ -475,12 +478,6 @@ export class DocumentRights {
     return open
   }
 }
-
-const wholeOf = ({ value }: { readonly value: Uint8Array }): StoredBytes => ({
-  bytes: value,
-  valueFrom: 0,
-  valueTo: value.length,
-})
 
 /** Appends in place: a copy for each right would take quadratic time. */
 function appended<T>(list: T[] | undefined, more: readonly T[]): T[] {

@@ -9,7 +9,7 @@ import { HarmonyError, isHarmonyError } from '../../base/errors.ts'
 import { timestamp } from '../../base/ids.ts'
 import { draftedEdit, needsBase } from '../../collections/drafted/edit.ts'
 import type { Fields } from '../../collections/format/layout.ts'
-import { encodeDocument, schemaVersionOf } from '../../collections/format/stored-document.ts'
+import { encodeDocument, schemaVersionOf, wholeOf } from '../../collections/format/stored-document.ts'
 import { withoutFieldAt } from '../../collections/format/values.ts'
 import { stepsStartAt } from '../../collections/migrations/steps.ts'
 import { missingIn } from '../../collections/revision/unknown-fields.ts'
@@ -157,8 +157,6 @@ async function withoutLeftovers(definition: Definition, document: Fields): Promi
   const { made } = await carriedOut(probed(definition, document))
   return missingIn(made, document).reduce(withoutFieldAt, document)
 }
-
-const wholeOf = (bytes: Uint8Array) => ({ bytes, valueFrom: 0, valueTo: bytes.length })
 
 /** The page is newer than this host, so its draft waits. */
 function untilUpdated(error: unknown): never {

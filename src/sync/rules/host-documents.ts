@@ -76,7 +76,7 @@ export class HostDocuments {
     this.isBuildStuck = isBuildStuck
     this.misfits = new Misfits(core)
     this.memory = new CatalogMemory(undefined, () => core.timeline?.() ?? '')
-    this.definitions = definitionsOf(collections, true, print)
+    this.definitions = definitionsOf(collections, true, print).map(one => ({ ...one, now: () => core.clock.wall() }))
   }
 
   /**

@@ -4,7 +4,7 @@
  *
  * A document that cannot be migrated counts as it is stored, as it does in every query.
  */
-import { encodeDocument, type StoredBytes, schemaVersionOf } from '../../collections/format/stored-document.ts'
+import { encodeDocument, type StoredBytes, schemaVersionOf, wholeOf } from '../../collections/format/stored-document.ts'
 import { isOfDocument } from '../../collections/maintenance/migration.ts'
 import { documentOf } from '../../collections/migrations/migrated-document.ts'
 import { stepsAfter, stepsStartAt } from '../../collections/migrations/steps.ts'
@@ -23,7 +23,7 @@ export class MigratedRows {
       const migrated = this.memories.of('', definition.name)
       const bytes = encodeDocument(await documentOf(stored, { ...definition, migrated }), definition)
       await filled(bytes)
-      return { bytes, valueFrom: 0, valueTo: bytes.length }
+      return wholeOf(bytes)
     } catch (error) {
       if (isOfDocument(error)) return stored
       throw error

@@ -108,6 +108,7 @@ describe('a migration', () => {
   it.each<[string, () => unknown, unknown, boolean]>([
     ['keeps a Date', () => new Date(), new Date(1.5e12), true],
     ['keeps ISO text', () => new Date().toISOString(), '2020-02-02T00:00:00.000Z', true],
+    ['keeps text in seconds', () => `${new Date().toISOString().slice(0, 19)}Z`, '2020-02-02T00:00:00Z', true],
     ['keeps milliseconds', Date.now, 1.5e12, true],
     ['keeps seconds', () => Math.round(Date.now() / 1000), 1.5e9, true],
     ['replaces seconds by milliseconds', Date.now, 1.5e9, false],

@@ -222,7 +222,7 @@ const breaches: readonly Breach[] = [
     likely: 'entries-in-an-empty-essay.json',
     needs: ['typists'],
     file: 'src/base/text-merge.ts',
-    edits: [['if (hunks.length === 2 && hunks.some(isOnEmptyLines))', 'if (false)']],
+    edits: [['if (hunks.length === 2 && hunks.every(isOnEmptyLines))', 'if (false)']],
   },
 ]
 

@@ -158,7 +158,8 @@ export const excuses = {
   'migrated update': {
     codes: ['VALIDATION'],
     events: ['release'],
-    sentence: 'A waiting `update` or `put` may be refused if a migration derives another field from it.',
+    sentence:
+      'A waiting `update` or `put` may be refused if a migration derives another field from it, or converts a field whose value the draft could not record.',
   },
   'wait for a token': {
     codes: [],
