@@ -119,11 +119,14 @@ export interface DirectWrite {
   readonly isByQuery: boolean
   /** As `DraftDocuments.nameOf`. Undefined for a write by query, and while a schema runs. */
   documents(): ReadonlySet<string> | undefined
-  /** Whether these drafts, by document, are known to replace its effect if they run later. */
-  isReplacedBy(drafts: ReadonlyMap<string, readonly DecodedDraft[]>): boolean
+  /** Whether its earlier drafts, by document, are known to replace its effect if it goes first. */
+  isReplacedBy(drafts: ReadonlyMap<string, DraftsAround>): boolean
   /** Only for a write that has not been sent. */
   fail(error: HarmonyError): void
 }
+
+/** The pending drafts of one document that were made before and after a direct write. */
+export type DraftsAround = Readonly<Record<'earlier' | 'later', DecodedDraft[]>>
 
 /** The place of such a write among the built-in drafts of its documents. */
 export interface DirectWritePlace {

@@ -27,7 +27,7 @@ export const parts: Readonly<Record<string, { readonly budgetKiB: number; readon
     ),
   },
   'the Unicode tables': { budgetKiB: 18, part: sizeOf(filesOf('src/collections/words/text-rules.ts'), all) },
-  drafts: { budgetKiB: 61, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
+  drafts: { budgetKiB: 62, part: sizeOf(filesOf('platform/browser/page/drafts.ts'), withLive) },
   'encryption of drafts': { budgetKiB: 10, part: sizeOf(filesOf('platform/browser/page/encryption.ts'), withLive) },
   guests: { budgetKiB: 49, part: sizeOf(filesOf('platform/browser/page/guest.ts'), withLive) },
 }

@@ -8,6 +8,7 @@ import { gapsIn } from '../../core-ports/encoding/blobs.ts'
 import { decodeKey } from '../../core-ports/encoding/key.ts'
 import { isOperator } from '../../core-ports/encoding/operator.ts'
 import { encodeWithGaps } from '../../core-ports/encoding/value-encode.ts'
+import type { DraftsAround } from '../../database/collection-layer.ts'
 import { type DecodedDraft, type UpdateDraft, writtenFields } from '../../database/draft-format/types.ts'
 import type { Fields } from '../format/layout.ts'
 import { encoded, fieldOf, isSame } from '../format/values.ts'
@@ -19,16 +20,20 @@ import { updateDraft } from './new-draft.ts'
 import { RecentDocuments } from './recent-documents.ts'
 import { withSchemaEffects } from './schema-effects.ts'
 
-/** @param drafts The pending ones of this document, in their order. */
-export function isReplaced(definition: Definition, edit: Edit, drafts: readonly DecodedDraft[]): boolean {
+export function isReplaced(definition: Definition, edit: Edit, { earlier, later }: DraftsAround): boolean {
+  // What a later draft writes may end the same in either order.
+  if (!later.every(draft => 'change' in draft)) return false
+  const isWrittenLater = (name: string) => later.some(draft => Object.hasOwn(writtenFields(draft), name))
   const deletes = edit.kind === 'delete'
   let isAbsent = deletes
   /** The drafts that would take effect after the write, since the last that sets all fields. */
   let effective: DecodedDraft[] = []
-  for (const draft of drafts) {
+  for (const draft of earlier) {
     const { kind } = draft
     if (kind === 'delete') isAbsent = true
     else if (kind === 'put' || (isAbsent && kind === 'insert')) [isAbsent, effective] = [false, [draft]]
+    // It is refused beside the written document, and so are the edits of what it has created.
+    else if (kind === 'insert') return false
     else if (isAbsent && kind === 'upsert')
       [isAbsent, effective] = [false, [{ kind: 'insert', version: draft.version, document: draft.orInsert }]]
     else if ('change' in draft) effective.push(draft)
@@ -41,7 +46,7 @@ export function isReplaced(definition: Definition, edit: Edit, drafts: readonly 
     const removed = (edit.kind === 'put' ? effective : [])
       .flatMap(draft => Object.keys(writtenFields(draft)))
       .filter(name => isDeclaredIn(definition, written, [], name))
-    const names = [...new Set([...Object.keys(written), ...removed])]
+    const names = [...new Set([...Object.keys(written), ...removed])].filter(name => !isWrittenLater(name))
     const drafted = effective.map(draft => fieldsOfDraft(definition, draft, names))
     return !drafted.includes(undefined) && dependsOnOrder(definition, written, drafted as Fields[], names)
   } catch {
@@ -60,7 +65,7 @@ function fieldsOfEdit(definition: Definition, edit: Edit): Fields | undefined {
 /** A whole document has `undefined` for those of `names` that it removes. */
 function fieldsOfDraft({ version }: Definition, draft: DecodedDraft, names: readonly string[]): Fields | undefined {
   if (!('version' in draft) || draft.version !== version) return undefined
-  if ('change' in draft) return storedBy(draft)
+  if ('change' in draft) return names.some(name => Object.hasOwn(draft.change, name)) ? storedBy(draft) : {}
   const document = writtenFields(draft)
   const declared = draft.kind === 'put' ? namesFor(draft.notes.names, document)([]) : undefined
   const removed = names.filter(name => declared?.has(name) !== false)

@@ -22,8 +22,12 @@ import type { ClusterStatus } from '../../api/types.ts'
 import { databaseClosed, HarmonyError } from '../../base/errors.ts'
 import type { Data } from '../../core-ports/ports.ts'
 import { timeoutClock } from '../../core-ports/timeout-clock.ts'
-import { type DirectWrite, type DirectWritePlace, stalledMs } from '../../database/collection-layer.ts'
-import type { DecodedDraft } from '../../database/draft-format/types.ts'
+import {
+  type DirectWrite,
+  type DirectWritePlace,
+  type DraftsAround,
+  stalledMs,
+} from '../../database/collection-layer.ts'
 import type { Cancel } from '../../platform.ts'
 import type { Call } from '../life/call.ts'
 import { holdOf } from '../life/machine.ts'
@@ -52,6 +56,7 @@ class Write {
   /** The last drafts are decided last, so only those are looked at. */
   earlier: Call[] = []
   goOn: (() => void) | undefined
+  onLeft: (() => void) | undefined
   cancelTimer: Cancel | undefined
   /** How many of its waits for the app's code have lasted too long, and still last. */
   stalls = 0
@@ -73,17 +78,6 @@ class Write {
   mayWrite(target: Target | undefined): boolean {
     return target?.collection === this.call.collection && this.documents?.has(target.name) !== false
   }
-
-  /** Whether its pending drafts are known to replace its effect, if it overtakes them. */
-  get isReplaced(): boolean {
-    const drafts = new Map<string, DecodedDraft[]>()
-    for (const { target, decoded, isDecided } of this.earlier) {
-      if (isDecided) continue
-      if (!drafts.has(target!.name)) drafts.set(target!.name, [])
-      drafts.get(target!.name)!.push(decoded!)
-    }
-    return drafts.size > 0 && this.call.isReplacedBy(drafts)
-  }
 }
 
 export class DirectOrder {
@@ -96,7 +90,7 @@ export class DirectOrder {
   private isOutage = false
   /** The id of a draft that holds up all others, until it is decided or the connection changes. */
   private stuck: string | undefined
-  /** Likewise, of one that no tab is sending. It will be sent, and no write can be its cause. */
+  /** Likewise, of one that no tab is sending. It waits for no write, so a write may wait for it. */
   private unsent: string | undefined
   private cancelWatch: Cancel | undefined
 
@@ -165,10 +159,28 @@ export class DirectOrder {
       while (earlier.length > 0 && !pending.has(earlier.at(-1)!)) earlier.pop()
       const last = earlier.at(-1)
       if (last === undefined || blocked.has(last)) this.release(write)
-      else if (database !== 'open' && !write.isReplaced) this.hurry(write)
-      else if (this.isPending(this.unsent) && !write.isReplaced) this.release(write)
+      else if (database !== 'open' && !this.isReplaced(write)) this.hurry(write)
+      else if (this.isPending(this.unsent) && !this.isReplaced(write)) this.release(write)
     }
     this.watch()
+  }
+
+  /** Whether its pending drafts are known to replace its effect, if it overtakes them. */
+  private isReplaced(write: Write): boolean {
+    const [earlier, drafts] = [new Set(write.earlier), new Map<string, DraftsAround>()]
+    if (earlier.size === 0) return false
+    for (const draft of this.host.life.state.undecided.all) {
+      if (!write.mayWrite(draft.target) || draft.wouldBeRefused !== undefined) continue
+      const around = drafts.get(draft.target!.name) ?? { earlier: [], later: [] }
+      drafts.set(draft.target!.name, around)
+      around[earlier.has(draft) ? 'earlier' : 'later'].push(draft.decoded!)
+    }
+    return write.call.isReplacedBy(drafts)
+  }
+
+  /** Resolves when the writes that now wait for drafts have ended. */
+  async waitingEnded(): Promise<void> {
+    await Promise.all([...this.waiting.keys()].map(write => new Promise<void>(resolve => (write.onLeft = resolve))))
   }
 
   private isPending(id: string | undefined): boolean {
@@ -203,7 +215,8 @@ export class DirectOrder {
         const isSentElsewhere = isStill() && !suspect!.isRunning && (await outbox.isHolderAlive?.(stalledMs))
         if (this.cancelWatch !== cancel) return
         this.cancelWatch = undefined
-        if (isStill() && !isSentElsewhere) this[suspect!.isRunning ? 'stuck' : 'unsent'] = suspect!.id
+        if (isStill() && suspect!.isRunning) this.stuck = suspect!.id
+        else if (isStill() && !isSentElsewhere) this.unsent = suspect!.id
         this.review()
       })
       this.cancelWatch = cancel
@@ -227,7 +240,7 @@ export class DirectOrder {
     const release = (): void => this.release(write)
     const overtake = (): void => {
       const restMs = write.untilMs - timeoutClock(clock).now()
-      if (!write.isReplaced) this.hurry(write)
+      if (!this.isReplaced(write)) this.hurry(write)
       else if (restMs <= 0) this.fail(write)
       // The drafts that replace it may be decided long before the others.
       else write.cancelTimer = clock.after(Math.min(Math.max(restMs, recheckMsMin), stalledMs), overtake, release)
@@ -250,10 +263,10 @@ export class DirectOrder {
     if (this.waiting.has(write)) for (const one of this.chainTo(write)) if (one !== write) this.admitAll(one)
   }
 
-  /** Ends the wait of this write, and of those that it is queued behind. */
+  /** Ends the wait of this write, and of those that it is queued behind. Replaced ones fail. */
   private hurry(write: Write): void {
     for (const one of this.chainTo(write))
-      if (one.isReplaced) this.fail(one)
+      if (this.isReplaced(one)) this.fail(one)
       else this.release(one)
   }
 
@@ -311,6 +324,7 @@ export class DirectOrder {
     write.cancelTimer?.()
     this.release(write)
     this.admitAll(write)
+    write.onLeft?.()
   }
 }
 

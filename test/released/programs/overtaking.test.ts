@@ -71,3 +71,12 @@ for (const access of ['member', 'guest'] as const) {
     },
   )
 }
+
+testProgram('0.8', 'a direct write behind a draft is answered when its database closes', async ({ harmony, site }) => {
+  const options = { name: 'notes', storage: { dir: site.folder }, collections: notesOf(harmony), offline: true }
+  const db = await harmony.open(options)
+  await db.collections.notes.put({ id: 1, text: '' })
+  db.draft.notes.update(1, { text: 'draft' })
+  const [{ document }] = await Promise.all([db.collections.notes.update(1, { text: 'later', n: 1 }), db.close()])
+  expect(document.n).toBe(1)
+})

@@ -278,6 +278,7 @@ const kept: Cases = {
   'an equal Blob': [update({ file: new Blob(['a']) }), update({ file: new Blob(['a']) })],
   'a deletion after an update': [update({ text: 'a' }), remove],
   'a deletion after a put and a deletion': [put(), remove, remove],
+  'a put after an edit of such an insert': [['insert', { text: 'a' }], update({ text: 'b' }), put()],
   'a put after an insert that is refused': [['insert', { text: 'a' }], put()],
 }
 
@@ -347,6 +348,15 @@ describe.each(['peer', 'guest'] as const)('a %s with slow drafts', kind => {
     const [first] = [{ text: 'b' }, { n: 1 }].map(change => errorOf(notes.update(1, change)))
     await db.close()
     expect([await first, (await texts())[0]]).toEqual([['CLOSED', false], ''])
+  })
+
+  cardStory('sends a write if a later draft overwrites the field in dispute', async ({ open }) => {
+    const { draft, notes } = await open({ sendMs: 60_000 })
+    draft.update(1, { text: 'T' })
+    const saving = notes.update(1, { text: 'Te', n: 1 } as never)
+    const last = draft.update(1, { text: 'Tea' })
+    await Promise.all([saving, last.committed])
+    expect(await notes.get(1)).toMatchObject({ text: 'Tea', n: 1 })
   })
 
   cardStory('still tells an insert that its document exists', async ({ open }) => {

@@ -38,8 +38,6 @@ export class Server {
   readonly deviations = new Map<HostMachine, Deviation>()
   /** The operator has given the hosts a reason to be fenced. Any other fence is a fault. */
   expectsFence = false
-  /** The operator has once seen that nothing was unsent, so the bucket has the room. */
-  hasBeenSaved = false
   private rulesVersion = 1
   private readonly context: Context
   private readonly random: SeededRandom
@@ -173,7 +171,6 @@ export class Server {
     }
     const isSaved = await context.until(() => this.isSaved, limitMs)
     if (isSaved) this.expectsFence = false
-    this.hasBeenSaved ||= isSaved
     return isSaved
   }
 

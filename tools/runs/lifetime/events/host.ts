@@ -96,7 +96,7 @@ export const hostEvents = {
   'second-host': task('a second host restores from the bucket, and writes', async scene => {
     const { context, server, forMs } = scene
     // In the first moments of a run, the bucket does not have the room yet.
-    if (!server.hasBeenSaved) await server.untilSaved(120_000)
+    if (context.nowMs < 5000) await server.untilSaved(120_000)
     expectFence(scene)
     // Right after a change of the key, the backup still needs the former one.
     const options = { keys: server.keys }
