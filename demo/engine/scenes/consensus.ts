@@ -114,8 +114,9 @@ export async function compaction(stage: Stage): Promise<Scene> {
   })
   let written = 0
   const writeSix = async (): Promise<string> => {
-    // The leader keeps its log for a follower that it has heard from lately.
-    if (room.cutOff !== undefined) await stage.wait(3000)
+    // While the link is open, the entries would only be held up on it, and arrive after the cut.
+    const hasLostLink = () => room.leader.db.cluster.members().some(({ state }) => state === 'unreachable')
+    if (room.cutOff !== undefined) await stage.until(hasLostLink)
     for (let n = 0; n < 6; n++) await stage.finish(room.leader.db.put(`doc ${++written}`, 'text '.repeat(100)))
     await stage.wait(200)
     await room.settle()
