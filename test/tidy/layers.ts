@@ -31,6 +31,7 @@ type Area =
   | 'examples'
   | 'scripts'
   | 'site'
+  | 'deploy'
   | 'demo'
   | 'test'
   | 'root'
@@ -156,6 +157,7 @@ const allowed: Readonly<Record<Area, readonly Area[]>> = {
   examples: [],
   site: ['scripts'],
   scripts: [],
+  deploy: [],
   demo: ['scripts', 'integrations/devtools', 'platform/simulation'],
   root: ['test', 'scripts'],
   test: [
@@ -318,12 +320,18 @@ function areaOf(path: string): Area | undefined {
 
 export function importDirection(tree: Tree, granted: readonly Exception[] = exceptions): Violation[] {
   const found: Violation[] = []
-  for (const { path, imports } of tree.values()) {
+  for (const { path, code, imports } of tree.values()) {
+    if (code === undefined) continue
     const from = areaOf(path)
+    if (from === undefined) {
+      found.push({ path, line: 1, message: 'this file is in no area, so nothing checks its imports: give it one' })
+      continue
+    }
     for (const { target, line } of imports) {
       if (target === undefined) continue
       const to = areaOf(target)
-      if (from === undefined || to === undefined || from === to) continue
+      // A file without an area is reported once, above.
+      if (to === undefined || from === to) continue
       if (allowed[from].includes(to)) continue
       if ((to === 'src/index.ts' || target === 'src/api/types.ts') && entries.some(entry => entry.test(path))) continue
       if (layerEntries.includes(target) && opensLayers.test(path)) continue

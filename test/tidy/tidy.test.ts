@@ -31,6 +31,7 @@ import {
   wholeCores,
 } from './layers.ts'
 import { brokenLinks, legacySamples, lostPages, missingPages, missingSources, wideLines } from './manual.ts'
+import { missingPaths } from './paths.ts'
 import { readTree, shown, type Tree, treeOf, type Violation } from './tree.ts'
 
 interface Sample {
@@ -209,6 +210,7 @@ const rules: readonly Rule[] = [
       },
       { files: { 'src/cluster/a.ts': `import '../../test/b.ts'`, 'test/b.ts': '' }, breaks: ['src/cluster/a.ts:1'] },
       { files: { 'demo/start.mjs': `import '../test/b.mjs'`, 'test/b.mjs': '' }, breaks: ['demo/start.mjs:1'] },
+      { files: { 'src/other/a.ts': '' }, breaks: ['src/other/a.ts:1'] },
       // Allowed imports: lower layers, the same area, and the public interface from an entry.
       {
         files: {
@@ -237,6 +239,25 @@ const rules: readonly Rule[] = [
           'src/storage/s.ts': '',
         },
         breaks: ['src/cluster/a.ts:1'],
+      },
+    ],
+  },
+  {
+    title: 'paths named in checks, tests and scripts exist',
+    check: missingPaths,
+    samples: [
+      {
+        files: {
+          'src/base/a.ts': '',
+          'test/tidy/rule.ts': [
+            `const good = ['src/base/a.ts', 'src/base', 'src/base/', '../../src/base/a.ts', /^src\\/(base|bas[e])\\//]`,
+            `const file = 'src/base/b.ts'`,
+            `const folder = 'src/bas'`,
+            'const alternative = /^src\\/(base|gone)\\//',
+            mark('const start = `src/gone/$', '{name}.ts`'),
+          ].join('\n'),
+        },
+        breaks: [2, 3, 4, 5].map(line => `test/tidy/rule.ts:${line}`),
       },
     ],
   },

@@ -26,8 +26,9 @@ const onlyForPrograms = [
 
 test('the messages of a peer take such advice from the list', () => {
   const sentence = /`[^`\n]*`|"[^"\n]*"|'[^'\n]*'/g
-  const found = ['cluster', 'peer-core', 'peer-files', 'raft-group', 'mesh', 'backup'].flatMap(area => {
-    const folder = new URL(`../../../src/${area}/`, import.meta.url)
+  const areas = ['src/cluster', 'src/peer-core', 'src/peer-files', 'src/raft-group', 'src/mesh', 'src/backup']
+  const found = areas.flatMap(area => {
+    const folder = new URL(`../../../${area}/`, import.meta.url)
     return readdirSync(folder, { recursive: true, encoding: 'utf8' })
       .filter(name => name.endsWith('.ts'))
       .flatMap(name => readFileSync(new URL(name, folder), 'utf8').split('\n'))
